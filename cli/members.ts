@@ -1,7 +1,7 @@
 // `mesh members`: lists the peers, as this one sees them.
 
 import { shortId } from '../mesh/peer-names.ts'
-import { allows, type Role } from '../mesh/registry/roles.ts'
+import { HOSTS, isAmong, KEEPERS, type Roles } from '../mesh/registry/roles.ts'
 import type { MemberStatus } from '../node/api/node.ts'
 import type { CommandSpec } from './helpers/command.ts'
 import { type Column, duration, shortAddress, table, usage, wrap } from './helpers/output.ts'
@@ -28,8 +28,8 @@ export const membersCommand: CommandSpec = {
 }
 
 /** Whether the role allows that duty. Only then is it worth showing that the peer has opted out. */
-const isChoice = ({ liveness, role = 'admin' }: MemberStatus, least: Role): boolean =>
-  liveness !== 'left' && allows(role, least)
+const isChoice = ({ liveness, role = 'admin' }: MemberStatus, roles: Roles): boolean =>
+  liveness !== 'left' && isAmong(role, roles)
 
 const roles = (member: MemberStatus): string =>
   [
@@ -37,8 +37,8 @@ const roles = (member: MemberStatus): string =>
     member.self && 'this peer',
     member.head && 'head',
     member.visitor === true && 'visitor',
-    isChoice(member, 'host') && !member.host && 'hosts nothing',
-    isChoice(member, 'keep') && !member.keep && 'keeps nothing',
+    isChoice(member, HOSTS) && !member.host && 'hosts nothing',
+    isChoice(member, KEEPERS) && !member.keep && 'keeps nothing',
   ]
     .filter((role) => role !== false)
     .join(', ')

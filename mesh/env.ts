@@ -11,7 +11,7 @@ import type { BootId, LogKey, PeerId, StoreId } from './ids.ts'
 import { LargeMessages } from './large-messages.ts'
 import type { Copied, HardStatePatch, LogHardState, RecordedLife } from './log-types.ts'
 import type { MeshMessage } from './messages.ts'
-import { allows } from './registry/roles.ts'
+import { HOSTS, isAmong } from './registry/roles.ts'
 import { type PeerOpinions, Relays } from './relays.ts'
 import type { MeshSettings } from './settings.ts'
 
@@ -95,7 +95,7 @@ export class Env {
 
   /** The peer's role lets it host. Only such peers become head, pass the registry on, and relay. */
   isHost(peer: PeerId): boolean {
-    return allows(this.door.roleOf(peer), 'host')
+    return isAmong(this.door.roleOf(peer), HOSTS)
   }
 
   emit(effect: Effect): void {

@@ -1,6 +1,6 @@
 // Authorization of messages. Hosts are trusted, because each may be the head. Callers and replicas are not.
 //
-// - [message-needs-role] A message needs the role that the table names. Otherwise a caller seals journals, or feeds a
+// - [message-needs-role] A message needs a role that grants.ts names. Otherwise a caller seals journals, or feeds a
 //   follower a registry of its own.
 // - [replica-speaks-for-itself] A replica answers only for its own store, and fetches only logs that it keeps. Otherwise
 //   one replica is a majority, and reads everything.
@@ -16,65 +16,19 @@
 
 import { isSigned } from './door.ts'
 import { generationOf } from './generation.ts'
+import { GRANTS } from './grants.ts'
 import { type PeerId, peerOfBoot, type StoreId } from './ids.ts'
 import type { Pointer, Successor } from './log-types.ts'
 import { compareFacts } from './membership/facts.ts'
 import type { Fact } from './membership/types.ts'
 import { type MeshMessage, pointerIn } from './messages.ts'
 import type { Parts } from './parts.ts'
-import { COMMAND_ROLES } from './registry/permissions.ts'
-import { allows, type Role, withinRole } from './registry/roles.ts'
-
-export const MESSAGE_ROLES: Readonly<Record<MeshMessage['kind'], Role>> = {
-  view: 'call',
-  ping: 'call',
-  pong: 'call',
-  pingReq: 'call',
-  pingAck: 'call',
-  pointer: 'call',
-  fetchAncestors: 'call',
-  ancestors: 'call',
-  follow: 'call',
-  peek: 'call',
-  cmd: 'call',
-  relay: 'call',
-
-  ack: 'keep',
-  logSealed: 'keep',
-  unknown: 'keep',
-  sealed: 'keep',
-  nack: 'keep',
-  busy: 'keep',
-  accepted: 'keep',
-  held: 'keep',
-  confirmed: 'keep',
-  peeked: 'keep',
-  fetch: 'keep',
-  fetched: 'keep',
-  surveyed: 'keep',
-
-  append: 'host',
-  seal: 'host',
-  accept: 'host',
-  fill: 'host',
-  confirm: 'host',
-  records: 'host',
-  done: 'host',
-  campaigning: 'host',
-  offer: 'host',
-  roll: 'host',
-  suggest: 'host',
-  survey: 'host',
-  relayed: 'host',
-  notRelayed: 'host',
-
-  vote: 'admin',
-}
+import { ADMINS, HOSTS, isAmong, withinRole } from './registry/roles.ts'
 
 /** The message without the parts that its sender may not send; undefined if it is refused. */
 export function believed(parts: Parts, from: PeerId, message: MeshMessage): MeshMessage | undefined {
   const role = parts.env.door.roleOf(from)
-  if (!allows(role, MESSAGE_ROLES[message.kind])) return undefined // [message-needs-role]
+  if (!isAmong(role, GRANTS.message[message.kind])) return undefined // [message-needs-role]
   if (isForged(parts, message)) return undefined
   if (role === 'admin') return message
   if (role === 'host')
@@ -91,7 +45,7 @@ export function believedFacts(
 ): readonly Fact[] {
   const role = env.door.roleOf(from)
   if (role === undefined) return []
-  if (allows(role, 'host')) return facts
+  if (isAmong(role, HOSTS)) return facts
   return facts.flatMap(({ behind: _, unreached, ...fact }) => {
     if (fact.peer === env.self)
       return compareFacts(fact, { ...membership.self, liveness: 'dead' }) > 0 ? [] : fact
@@ -125,7 +79,7 @@ function isForged(parts: Parts, message: MeshMessage): boolean {
 function isAboveHosts(message: MeshMessage): boolean {
   if (message.kind !== 'cmd') return false
   const { kind } = message.issued.command
-  return kind === 'nominate' || COMMAND_ROLES[kind] === 'admin'
+  return kind === 'nominate' || GRANTS.command[kind] === ADMINS
 }
 
 function isOwnBusiness(parts: Parts, from: PeerId, message: MeshMessage): boolean {

@@ -62,7 +62,7 @@ const JOURNAL_REQUESTS: ReadonlySet<object> = new Set([
   SUMMARY,
   DUE,
 ])
-const UNANSWERED = requestType('unanswered', anything, anything)
+const UNANSWERED = requestType('unanswered' as never, anything, anything)
 
 export class ActorMesh {
   readonly #options: ActorMeshOptions

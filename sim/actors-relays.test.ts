@@ -152,7 +152,7 @@ test('[relay-names-sender]: a frame is accepted only from the present boot of it
   const [one, two, three] = at.ids as [PeerId, PeerId, PeerId]
   const { driver } = at.mesh.peers.get(one)!
   const heard: unknown[] = []
-  driver.onService('test', (from, boot, body) => heard.push([from, boot, body]))
+  driver.onService('test' as never, (from, boot, body) => heard.push([from, boot, body]))
   const passOn = (from: BootId, body: number): void =>
     driver.service(two, at.boot(two), { service: 'test', body, from })
   passOn(bootId(three, 'earlier'), 1)

@@ -3,7 +3,7 @@
 import { checkAddress } from '../../checkpoint/archive/address.ts'
 import { shortId } from '../../mesh/peer-names.ts'
 import { actorsIn } from '../../mesh/registry/reports.ts'
-import { allows } from '../../mesh/registry/roles.ts'
+import { HOSTS, isAmong } from '../../mesh/registry/roles.ts'
 import { type ArchiveOptions, RETENTION_DAYS } from '../../node/api/archive.ts'
 import type { ActorRecovered, MemberStatus, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
 import { FENCED_TEXT } from '../../node/peer/node-events.ts'
@@ -65,7 +65,7 @@ export function startText({ node, types, env, isVerbose, archive }: StartText): 
   const next = nextDataDir(node.members(), node.dataDir)
   const others = status.members - 1
   const role = node.members().find((member) => member.self)?.role ?? 'admin'
-  const none = allows(role, 'host')
+  const none = isAmong(role, HOSTS)
     ? 'none; this peer only keeps copies. To run actors, add --actors ./actors.js'
     : `none; this peer has the role ${role}`
   const about = facts(

@@ -52,6 +52,15 @@ test('[invite-has-limits] an invite admits as many peers as it has uses, each on
   expect(decodeRegistry(encodeRegistry(table)).access).toEqual(table.access)
 })
 
+test('an invite only adds rights, so it turns no keeper into a caller, and no caller into a keeper', () => {
+  const { redeem, roleOf } = meshWith({ c: 'call', k: 'keep', h: 'host' })
+  redeem('c', 'k')
+  redeem('k', 'c')
+  expect([...'ck'].map(roleOf)).toEqual(['call', 'keep'])
+  redeem('h', 'k')
+  expect(roleOf('k')).toBe('host')
+})
+
 test('[expulsion-is-final] an expelled peer is not admitted again, and its commands are refused', () => {
   const { table, apply, admit, redeem } = meshWith({ b: 'host' })
   apply('a', { kind: 'expel', peer: peer('b'), at: 1 })

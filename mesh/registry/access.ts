@@ -15,7 +15,7 @@
 import { type BootId, type PeerId, peerOfBoot } from '../ids.ts'
 import { majority, tolerance } from '../quorum.ts'
 import { lowerCopies } from './copies.ts'
-import { allows, type Role, withinRole } from './roles.ts'
+import { HOSTS, isAmong, isPromotion, KEEPERS, losesRights, type Role, withinRole } from './roles.ts'
 import type { RegistryTable } from './state.ts'
 import type {
   Access,
@@ -139,7 +139,7 @@ export function invite(
   return change(table, { invites: [...kept, { id, key, role, by, uses, usedBy: [], endsAt }] })
 }
 
-/** An existing member can redeem an invite too, for a higher role. */
+/** An existing member can redeem an invite too, if that only adds rights. Only an admin takes any away. */
 export function redeem(table: RegistryTable, { key, peer, name, at }: Of<'redeem'>): CommandResult {
   if (isExpelled(table, peer)) return reject('expelled', 'this peer was expelled') // [expulsion-is-final]
   const { invites, secrets } = table.access
@@ -147,7 +147,7 @@ export function redeem(table: RegistryTable, { key, peer, name, at }: Of<'redeem
   if (key === secrets[0]) return member?.role === 'admin' ? done : enter(table, { peer, name, role: 'admin' })
   const found = invites.find((each) => each.key === key)
   if (found === undefined) return reject('unknown-invite', 'the invite was withdrawn')
-  if (allows(member?.role, found.role)) return done // [invite-has-limits]
+  if (!isPromotion(member?.role, found.role)) return done // [invite-has-limits]
   if (found.usedBy.length >= found.uses) return reject('invite-used', 'the invite is used up')
   if (at >= found.endsAt) return reject('invite-expired', 'the invite has expired')
   const used = { ...found, usedBy: [...found.usedBy, peer] }
@@ -184,13 +184,13 @@ export function expel(table: RegistryTable, by: PeerId, { peer, at, key }: Of<'e
 export function setRole(table: RegistryTable, by: PeerId, { peer, role, key }: Of<'role'>): CommandResult {
   const member = memberOf(table, peer)
   if (member === undefined) return unknown
-  if (allows(role, member.role)) return enter(table, { ...member, role })
+  if (!losesRights(member.role, role)) return enter(table, { ...member, role })
   const result = takeRights(table, by, member, key)
   if (!result.ok) return result
   const entry = table.peers.get(peer)
   if (entry) table.peers.set(peer, withinRole(entry, role))
-  if (!allows(role, 'keep')) lowerCopies(table)
-  if (!allows(role, 'host')) endBoots(table, peer) // Replicas now refuse its records, so it cannot hand over.
+  if (!isAmong(role, KEEPERS)) lowerCopies(table)
+  if (!isAmong(role, HOSTS)) endBoots(table, peer) // Replicas now refuse its records, so it cannot hand over.
   return enter(table, { ...member, role })
 }
 

@@ -1,6 +1,6 @@
 // Authorization of registry commands.
 //
-// - [command-needs-role] A command needs the role that the table names, at the moment when it is applied. Otherwise a
+// - [command-needs-role] A command needs a role that mesh/grants.ts names, at the moment when it is applied. Otherwise a
 //   caller deletes actors, and a host expels an admin.
 // - [issuer-speaks-for-itself] Below an admin, an issuer speaks only for its own peer, boots and store. A host may also
 //   let a dead boot leave.
@@ -8,87 +8,26 @@
 //   declares others dead.
 // - [head-checks-join-proof] The head checks the proof of a new member. The member that passes it on may be stale, or
 //   hostile.
-// - [admitted-before-commands] A boot needs admission for commands above the role `call`. The head is exempt: its
+// - [admitted-before-commands] A boot needs admission for commands that a caller may not give. The head is exempt: its
 //   admission may depend on its commands.
 
 import type { Env } from '../env.ts'
+import { GRANTS } from '../grants.ts'
 import { type PeerId, peerOfBoot } from '../ids.ts'
 import { hasSecret, isExpelled, isGone, memberOf, roleIn } from './access.ts'
-import { allows, type Role, whyNotAllowed } from './roles.ts'
+import { HOSTS, isAmong, whyNotAllowed } from './roles.ts'
 import type { Command, CommandResult, IssuedCommand, RegistryState } from './types.ts'
-
-/** `proof`: any peer with a valid join proof [head-checks-join-proof]. */
-export const COMMAND_ROLES: Readonly<Record<Command['kind'], Role | 'head' | 'proof'>> = {
-  redeem: 'proof',
-
-  noop: 'call',
-  admit: 'call',
-  attach: 'call',
-  detach: 'call',
-  stopping: 'call',
-  leaving: 'call',
-  left: 'call',
-  remove: 'call',
-  shard: 'call',
-
-  stored: 'keep',
-  purged: 'keep',
-
-  use: 'host',
-  open: 'host',
-  close: 'host',
-  trim: 'host',
-  markCold: 'host',
-  surveyed: 'host',
-  occupy: 'host',
-  audit: 'host',
-  ended: 'host',
-  counted: 'host',
-  acceptLoss: 'host',
-  move: 'host',
-  released: 'host',
-  migrating: 'host',
-  passed: 'host',
-  downgrade: 'host',
-  steady: 'host',
-  notice: 'host',
-  trying: 'host',
-  tried: 'host',
-  nominate: 'host',
-  erasable: 'host',
-  erase: 'host',
-  inspected: 'host',
-  lend: 'host',
-  copied: 'host',
-  resume: 'host',
-
-  retire: 'head',
-  rekeep: 'head',
-  recover: 'head',
-  assign: 'head',
-  compacted: 'head',
-  clockSetBack: 'head',
-  useKey: 'head',
-  dropKey: 'head',
-
-  invite: 'admin',
-  succeed: 'admin',
-  withdraw: 'admin',
-  rotate: 'admin',
-  expel: 'admin',
-  role: 'admin',
-}
 
 const refused = (detail: string): CommandResult => ({ ok: false, why: 'not-allowed', detail })
 
 /** [command-needs-role], [issuer-speaks-for-itself] */
 export function refusalOf(state: RegistryState, peer: PeerId, command: Command): CommandResult | undefined {
   if (isExpelled(state, peer)) return { ok: false, why: 'expelled', detail: 'this peer was expelled' } // [expulsion-is-final]
-  const [role, needed] = [roleIn(state, peer), COMMAND_ROLES[command.kind]]
+  const [role, needed] = [roleIn(state, peer), GRANTS.command[command.kind]]
   if (role === 'admin' || needed === 'proof') return undefined
-  const least = needed === 'head' ? 'host' : needed
-  if (!allows(role, least))
-    return refused(whyNotAllowed(`"${command.kind}"`, least, memberOf(state, peer)?.name ?? peer, role))
+  const roles = needed === 'head' ? HOSTS : needed
+  if (!isAmong(role, roles))
+    return refused(whyNotAllowed(`"${command.kind}"`, roles, memberOf(state, peer)?.name ?? peer, role))
   return needed === 'head' || isOwn(state, peer, command)
     ? undefined
     : refused('a peer speaks only for itself')
@@ -116,8 +55,9 @@ export function refusalAtHead(
   if (command.kind === 'redeem')
     return door.isProof(command.proof, command.key, command.peer) ? undefined : refused('the proof is wrong') // [head-checks-join-proof]
   if (peer === self) return undefined
-  const needed = COMMAND_ROLES[command.kind]
+  const needed = GRANTS.command[command.kind]
   if (needed === 'head' && roleIn(state, peer) !== 'admin') return refused('only the head decides that') // [head-only-commands]
-  const isEarly = needed !== 'call' && hasSecret(state) && !state.boots.has(boot) // [admitted-before-commands]
+  const isForCallers = typeof needed !== 'string' && isAmong('call', needed)
+  const isEarly = !isForCallers && hasSecret(state) && !state.boots.has(boot) // [admitted-before-commands]
   return refusalOf(state, peer, command) ?? (isEarly ? 'later' : undefined)
 }

@@ -8,7 +8,7 @@ import { enter, roleIn } from './access.ts'
 import { resetCopies } from './copies.ts'
 import { giveUp } from './recover.ts'
 import { addReport } from './reports.ts'
-import { allows } from './roles.ts'
+import { HOSTS, isAmong } from './roles.ts'
 import type { RegistryTable } from './state.ts'
 
 export interface RescueNotice {
@@ -38,6 +38,6 @@ export function rescueRegistry(table: RegistryTable, { generation, boot, at, cau
   }
   // The rescuer may have become a host after the end of this copy.
   const peer = peerOfBoot(boot)
-  if (!allows(roleIn(table, peer), 'host')) enter(table, { peer, name: '', role: 'host' })
+  if (!isAmong(roleIn(table, peer), HOSTS)) enter(table, { peer, name: '', role: 'host' })
   addReport(table, { kind: 'rescue', at, boot, cause }, [])
 }

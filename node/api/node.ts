@@ -687,7 +687,7 @@ export interface MeshNode {
    */
   rotateSecret(): Promise<RotateOutcome>
   /**
-   * Gives a member another role, by its name or ID. A lower one ends all invites, and for an admin it changes the secret.
+   * Gives a member another role, by its name or ID. Taking a right away ends all invites, and for an admin it changes the secret.
    * While no admin runs, most of the running hosts can make one, each by this call. Rejects like {@link expel}.
    */
   setRole(peer: string, role: Role): Promise<RoleOutcome>

@@ -81,5 +81,5 @@ export interface PresenceIdentity {
   readonly attempt: number
 }
 
-/** Can be watched on every actor, and gives the number of its newest record. It reveals no state, so every role may. */
+/** Can be watched on every actor, and gives the number of its newest record. It reveals no state, so every caller may. */
 export const RECORD = '#record'

@@ -9,6 +9,7 @@ import { type Door, doorWithoutKeys } from '../../mesh/door.ts'
 import type { Effect, MeshEvent, StoreEffect } from '../../mesh/effect.ts'
 import { whyTooOld } from '../../mesh/features.ts'
 import type { FoundingStage } from '../../mesh/founding.ts'
+import type { Service } from '../../mesh/grants.ts'
 import type { WaitingRecovery } from '../../mesh/head/recovery.ts'
 import type { RescueResult } from '../../mesh/head/rescue-result.ts'
 import { type ActorKey, type BootId, bootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
@@ -409,7 +410,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   queued(to: PeerId): number {
     return this.#frames.queued(to)
   }
-  onService(service: string, listener: ServiceListener, packing?: Packing): void {
+  onService(service: Service, listener: ServiceListener, packing?: Packing): void {
     this.#frames.on(service, listener, packing)
   }
   onRegistry(listener: (state: RegistryState) => void): void {

@@ -2,6 +2,7 @@
 // calls, and requests to other peers. The driver (driver.ts) implements them.
 
 import type { Reader } from '../../checkpoint/shapes.ts'
+import type { RequestKind, Service } from '../../mesh/grants.ts'
 import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
 import type { Stoppable } from '../../mesh/invariant.ts'
 import type { Ancestor, JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
@@ -31,19 +32,17 @@ export interface Packing {
 
 /** One kind of request between peers, with the readers that check what arrives. Both directions carry plain data. */
 export interface RequestType<Body, Answer> {
-  readonly kind: string
+  /** Its row in mesh/grants.ts says who may ask [closed-by-default]. */
+  readonly kind: RequestKind
   readonly body: Reader<Body>
   readonly answer: Reader<Answer>
-  /** The least role that may ask. */
-  readonly role: Role
 }
 
 export const requestType = <Body, Answer>(
-  kind: string,
+  kind: RequestKind,
   body: Reader<Body>,
   answer: Reader<Answer>,
-  role: Role = 'host',
-): RequestType<Body, Answer> => ({ kind, body, answer, role })
+): RequestType<Body, Answer> => ({ kind, body, answer })
 
 /** The key under which a node has its {@link MeshHandle}, for parts of the package that get the node from an app. */
 export const MESH = Symbol.for('actor-mesh.mesh')
@@ -141,7 +140,7 @@ export interface MeshHandle extends Stoppable {
   /** Hands waiting frames to the system now, and not at the end of this turn of the event loop. */
   flush(): void
   queued(to: PeerId): number
-  onService(service: string, listener: ServiceListener, packing?: Packing): void
+  onService(service: Service, listener: ServiceListener, packing?: Packing): void
   onRegistry(listener: (state: RegistryState) => void): void
   /** Asked before an actor of this host is moved only because it fits better elsewhere. By default, every actor may move. */
   onSuggestedMove(mayMove: (actor: ActorKey) => boolean): void

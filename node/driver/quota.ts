@@ -7,7 +7,7 @@
 import type { PeerId } from '../../mesh/ids.ts'
 import { hasFullDisk, isLost } from '../../mesh/membership/facts.ts'
 import type { DiskLevel, Member, PeerDescription } from '../../mesh/membership/types.ts'
-import type { Role } from '../../mesh/registry/roles.ts'
+import { isAmong, KEEPERS, type Role } from '../../mesh/registry/roles.ts'
 import { DiskFullError } from '../api/errors.ts'
 
 /** Gossip reaches all hosts within this time. They then agree on which work had begun before. */
@@ -88,6 +88,6 @@ export class Quota {
   /** A host stores its own journals, even if it is no replica. A mere caller cannot stop the mesh, whatever it says. */
   #getsOurRecords({ peer, liveness, description: { canKeep, canHost } }: Member): boolean {
     if (peer === this.#self) return canKeep || canHost
-    return canKeep && !isLost(liveness) && (this.#roleOf(peer) ?? 'call') !== 'call'
+    return canKeep && !isLost(liveness) && isAmong(this.#roleOf(peer), KEEPERS)
   }
 }

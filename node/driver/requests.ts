@@ -3,11 +3,14 @@
 //
 // - [lost-link-ends-requests] A request fails when the link to its peer ends. Otherwise whoever could ask another replica
 //   would first wait out the deadline, and so would the calls behind it, at each deployment.
+// - [role-holds-until-answer] The asker needs its role when it asks, and when it is answered. A request can wait for a
+//   change, and would otherwise show one that was made after a demotion.
 
 import { isError } from '../../checkpoint/realms.ts'
 import { anything, object, optional, text, tryRead } from '../../checkpoint/shapes.ts'
+import { GRANTS, type RequestKind } from '../../mesh/grants.ts'
 import type { PeerId } from '../../mesh/ids.ts'
-import { allows } from '../../mesh/registry/roles.ts'
+import { isAmong } from '../../mesh/registry/roles.ts'
 import type { Clock } from '../ports/ports.ts'
 import { type MeshHandle, type RequestType, SilentPeer } from './mesh-handle.ts'
 import { RequestIds } from './request-ids.ts'
@@ -66,11 +69,20 @@ export class Requests implements Pick<MeshHandle, 'answer' | 'ask'> {
     request: RequestType<Body, Answer>,
     handler: (body: Body) => Answer | Promise<Answer>,
   ): void {
-    this.#handlers.set(request.kind, (body, from) => {
-      if (!allows(this.#mesh.roleOf(from), request.role))
-        throw new Error(`tells that only to peers with the role "${request.role}"`)
-      return handler(request.body(body))
+    this.#handlers.set(request.kind, async (body, from) => {
+      this.#checkRole(from, request.kind)
+      try {
+        return await handler(request.body(body))
+      } finally {
+        this.#checkRole(from, request.kind) // [role-holds-until-answer]
+      }
     })
+  }
+
+  #checkRole(peer: PeerId, kind: RequestKind): void {
+    const role = this.#mesh.roleOf(peer)
+    if (!isAmong(role, GRANTS.request[kind]))
+      throw new Error(`does not tell that to a peer with ${role ? `the role "${role}"` : 'no role'}`)
   }
 
   async ask<Body, Answer>(

@@ -3,20 +3,32 @@
 
 import type { PeerId } from '../../mesh/ids.ts'
 import { knownNames } from '../../mesh/peer-names.ts'
-import { allows, type Role, whyNotAllowed } from '../../mesh/registry/roles.ts'
+import { CALLERS, HOSTS, isAmong, type Roles, whyNotAllowed } from '../../mesh/registry/roles.ts'
 import { RoleTooLowError } from '../api/errors.ts'
 import type { MeshHandle } from './mesh-handle.ts'
 
-type Roles = Pick<MeshHandle, 'self' | 'roleOf' | 'registry' | 'members'>
+type Mesh = Pick<MeshHandle, 'self' | 'roleOf' | 'registry' | 'members'>
 
-export const isHost = (mesh: Roles, peer = mesh.self): boolean => allows(mesh.roleOf(peer), 'host')
+export const isHost = (mesh: Mesh, peer = mesh.self): boolean => isAmong(mesh.roleOf(peer), HOSTS)
 
-export const notAllowed = (mesh: Roles, what: string, peer: PeerId, least: Role = 'host'): RoleTooLowError =>
-  new RoleTooLowError(whyNotAllowed(what, least, knownNames(mesh)(peer), mesh.roleOf(peer)))
+export const notAllowed = (mesh: Mesh, what: string, peer: PeerId, roles: Roles): RoleTooLowError =>
+  new RoleTooLowError(whyNotAllowed(what, roles, knownNames(mesh)(peer), mesh.roleOf(peer)))
 
 /** Throws RoleTooLowError unless this peer's role lets it manage actors. */
-export function checkHost(mesh: Roles, what: string): void {
-  if (!isHost(mesh)) throw notAllowed(mesh, what, mesh.self)
+export function checkHost(mesh: Mesh, what: string): void {
+  if (!isHost(mesh)) throw notAllowed(mesh, what, mesh.self, HOSTS)
+}
+
+/** The error for this peer's app if its role does not let it use actors. Without a known role it may try. */
+export function refusalAsCaller(mesh: Mesh, what: string): RoleTooLowError | undefined {
+  const role = mesh.roleOf(mesh.self)
+  return role === undefined || isAmong(role, CALLERS) ? undefined : notAllowed(mesh, what, mesh.self, CALLERS)
+}
+
+/** Throws that error. */
+export function checkCaller(mesh: Mesh, what: string): void {
+  const refusal = refusalAsCaller(mesh, what)
+  if (refusal) throw refusal
 }
 
 /** Scopes a token to its peer. Tokens can be guessed, and a peer must not end or hijack another's call or watch. */

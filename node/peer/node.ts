@@ -3,7 +3,7 @@
 import { resolve } from 'node:path'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
-import { allows, type Role } from '../../mesh/registry/roles.ts'
+import { isAmong, KEEPERS, type Role } from '../../mesh/registry/roles.ts'
 import { type PeerBackup, writePeerBackup } from '../actors/backup/peer-backup.ts'
 import type { Runtime } from '../actors/runtime.ts'
 import type { ActorClass, DeactivateReason } from '../api/actor.ts'
@@ -150,7 +150,7 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
     // A restored peer takes these for hosts, until it has read the registry.
     const others = driver
       .members()
-      .filter(({ peer }) => peer !== driver.self && allows(driver.roleOf(peer), 'keep'))
+      .filter(({ peer }) => peer !== driver.self && isAmong(driver.roleOf(peer), KEEPERS))
     const head: PeerBackup = {
       at: Date.now(),
       identity: encodeIdentity(identity),

@@ -13,6 +13,7 @@ import {
 } from '../../../mesh/ids.ts'
 import type { JournalEntry, ShardEntry } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
+import { checkCaller } from '../../driver/rights.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { noSuchActor } from '../call/call-errors.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
@@ -57,10 +58,11 @@ export class Directory {
 
   /** Never misses an actor that was created before. Rejects with MESH_UNAVAILABLE. */
   async has(actor: ActorKey): Promise<boolean> {
-    const { clock, checkOpen } = this.#init
+    const { mesh, clock, checkOpen } = this.#init
     const until = clock.now() + TIMEOUT_MS
     for (const pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS); ; await sleep(clock, pause.next())) {
       checkOpen()
+      checkCaller(mesh, 'looking for an actor')
       try {
         return (await this.#find(actor, ANSWER_MS)) !== undefined
       } catch (error) {
@@ -85,6 +87,7 @@ export class Directory {
 
   /** In the order of their keys. Without a prefix, it leaves out the mesh's own actors. */
   async list(range: NameRange): Promise<Listed> {
+    checkCaller(this.#init.mesh, 'listing actors')
     // This peer's registry may lack shards and journals, above all after a start.
     const behind = await this.#init.mesh.catchUp(GLANCE_MS).then(
       () => [],

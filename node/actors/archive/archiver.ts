@@ -11,7 +11,7 @@ import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { compareIds, type LogKey } from '../../../mesh/ids.ts'
 import { hasKey } from '../../../mesh/placement/candidates.ts'
 import { roleIn } from '../../../mesh/registry/access.ts'
-import { allows } from '../../../mesh/registry/roles.ts'
+import { HOSTS, isAmong } from '../../../mesh/registry/roles.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { ArchiveGap, ArchiveStatus, ArchiveVerified, Progress } from '../../api/archive.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
@@ -73,7 +73,7 @@ export const hostsAndKeepers = (registry: RegistryState): readonly PeerEntry[] =
 export const archiverOf = (registry: RegistryState): PeerEntry | undefined =>
   hostsAndKeepers(registry)
     .filter((each) => each.canArchive)
-    .filter((each) => hasKey(each, registry.keyId) && allows(roleIn(registry, each.peer), 'host'))
+    .filter((each) => hasKey(each, registry.keyId) && isAmong(roleIn(registry, each.peer), HOSTS))
     .sort((a, b) => Number(a.leaving) - Number(b.leaving) || compareIds(a.peer, b.peer))[0]
 
 export class Archiver {

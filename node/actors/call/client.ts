@@ -16,6 +16,7 @@ import {
 } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
+import { checkCaller } from '../../driver/rights.ts'
 import { type RuntimeLimits, weightOfCall } from '../../limits/runtime-limits.ts'
 import { MAX_TIMEOUT_MS, NO_LIMIT_MS, Sweep, sleep } from '../../ports/timing.ts'
 import { tracing } from '../../ports/tracing.ts'
@@ -215,6 +216,7 @@ export class Client {
     options: CallOptions,
   ): OutgoingCallInit {
     this.#services.checkOpen()
+    if (scope === undefined) checkCaller(this.#services.mesh, 'a call')
     this.#checkMethod(target, method, how)
     const chain = scope?.chain ?? []
     if (chain.length >= MOST_RETURNS && chain.filter((key) => key === target.key).length >= MOST_RETURNS)

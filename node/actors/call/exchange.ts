@@ -1,9 +1,11 @@
 // Delivers answers to the waiting calls of this peer, and calls of other peers to the host.
 
+import { GRANTS } from '../../../mesh/grants.ts'
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
+import { HOSTS, isAmong } from '../../../mesh/registry/roles.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { RequestIds } from '../../driver/request-ids.ts'
-import { isHost, notAllowed, tokenOf } from '../../driver/rights.ts'
+import { notAllowed, tokenOf } from '../../driver/rights.ts'
 import type { ProbeFrame, RefuseFrame } from '../messages/cycle-frames.ts'
 import {
   type Answer,
@@ -104,9 +106,13 @@ export class Exchange {
     const { token } = frame
     const reply: Reply = (answer) =>
       void this.#mesh.sendService(from, { service: CALL_SERVICE, body: { kind: 'answer', answer, token } })
-    if (isHost(this.#mesh, from)) this.#serve(from, frame, reply)
+    const role = this.#mesh.roleOf(from)
+    const granted = GRANTS.frame.call[frame.kind]
+    if (!isAmong(role, granted)) {
+      if (frame.kind === 'call') reply(refusal(notAllowed(this.#mesh, 'a call', from, granted)))
+    } else if (isAmong(role, HOSTS)) this.#serve(from, frame, reply)
     else if (frame.kind === 'call' && !isPlainCall(from, frame))
-      reply(refusal(notAllowed(this.#mesh, 'this call', from)))
+      reply(refusal(notAllowed(this.#mesh, 'this call', from, HOSTS)))
     else if ((frame.kind === 'call' || frame.kind === 'cancel') && isCallOf(from, frame))
       this.#serve(from, { ...frame, token: tokenOf(from, token) }, reply)
   }

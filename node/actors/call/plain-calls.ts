@@ -1,4 +1,4 @@
-// The calls that a peer may make if its role does not let it host: those that an app makes. Only actors and the runtime
+// The calls and watches that the role `call` allows: those that an app makes. Only actors and the runtime
 // of a host call in another's name, reach private methods, or read and replace a state.
 
 import { decodeArguments } from '../../../checkpoint/records/codec.ts'
@@ -15,10 +15,13 @@ import {
   text,
   where,
 } from '../../../checkpoint/shapes.ts'
-import { isBoot, type PeerId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
+import { GRANTS } from '../../../mesh/grants.ts'
+import { type ActorKey, isBoot, type PeerId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
+import { isAmong } from '../../../mesh/registry/roles.ts'
 import { singleActor } from '../../driver/registry-shapes.ts'
 import type { CallFrame } from '../messages/frames.ts'
-import { DEAD_LETTERS_TYPE, isReserved, LIMITS_TYPE, RECEIPTS_TYPE } from '../type/reserved.ts'
+import type { WatchFrame } from '../messages/watch-frames.ts'
+import { DEAD_LETTERS_TYPE, isReserved } from '../type/reserved.ts'
 
 /** A year. The time of the retry must be one that a record can hold. */
 const MAX_PAUSE_MS = 365 * 24 * 3600_000
@@ -38,14 +41,17 @@ export function isPlainCall(peer: PeerId, frame: CallFrame): boolean {
     !isCallOf(peer, frame)
   )
     return false
-  if (
-    [LIMITS_TYPE, RECEIPTS_TYPE].includes(typeOfActor(actor)) ||
-    frame.seed.id !== '' ||
-    frame.seed.key !== undefined
-  )
-    return false
-  return typeOfActor(actor) !== DEAD_LETTERS_TYPE || isFailedSend(frame)
+  if (frame.seed.id !== '' || frame.seed.key !== undefined) return false
+  return isForCallers(actor) || (typeOfActor(actor) === DEAD_LETTERS_TYPE && isFailedSend(frame))
 }
+
+/** Only live queries give a depth, and they run at hosts. */
+export const isPlainWatch = ({ actor, depth }: WatchFrame): boolean => !depth && isForCallers(actor)
+
+const BUILT_IN_GRANTS = new Map(Object.entries(GRANTS.builtIn))
+
+const isForCallers = (actor: ActorKey): boolean =>
+  !isReserved(actor) || isAmong('call', BUILT_IN_GRANTS.get(typeOfActor(actor)) ?? [])
 
 /** Longer than the causes, codes and names that an honest peer gives. Every list of the letters shows them. */
 const short = text(2000)
@@ -78,7 +84,7 @@ const failedSend = only({
   code: optional(short),
 })
 
-/** Any peer may store its own failed send as a dead letter. It may not read letters, which show others' arguments. */
+/** A caller may store its own failed send as a dead letter. It may not read letters, which show others' arguments. */
 function isFailedSend({ method, args }: CallFrame): boolean {
   if (method !== 'keep' && method !== 'adopt') return false
   try {

@@ -20,5 +20,4 @@ export const MEMBER = requestType(
   'member',
   object<Name>({ actor: singleActor, epoch: count }),
   nullable(object<Member>({ incarnation: count, absence: optional(absence), isHalted: optional(flag) })),
-  'call',
 )

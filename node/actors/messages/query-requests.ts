@@ -268,7 +268,6 @@ export const QUERY = requestType(
     result: optional(bytes),
     costMs: optional(amount()),
   }),
-  'call',
 )
 
 const ballot = object<Ballot>({ n: count, boot: text<BootId>() })

@@ -9,6 +9,7 @@ import { CursorExpiredError, IndexNotReadyError } from '../../api/errors.ts'
 import type { IndexPage, IndexStatus, QueryOptions } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
+import { checkCaller } from '../../driver/rights.ts'
 import { Backoff, Debounce, Signal, sleep } from '../../ports/timing.ts'
 import { about } from '../call/call-errors.ts'
 import { type IndexName, type InvokeIndex, noSuchIndex, pageCursor } from '../call/index-ref.ts'
@@ -140,6 +141,7 @@ export class IndexClient implements InvokeIndex {
     const { requests, checkOpen, mesh } = this.#parts
     const { type, index } = this.name
     checkOpen()
+    checkCaller(mesh, 'reading an index')
     const hosts = this.#hosts()
     if (hosts.length === 0) return this.#whyNoHost()
     const refusals: string[] = []

@@ -1,18 +1,22 @@
 // Reserved names: those of the mesh's own actor types, which no app can use or call, and those of system calls.
 
+import type { BuiltInType } from '../../../mesh/grants.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { BadInputError } from '../../api/errors.ts'
 
 /** All names of the mesh's own types begin with it. */
 const PREFIX = 'mesh:'
 
-export const CONSUMERS_TYPE = `${PREFIX}consumers`
-export const DEAD_LETTERS_TYPE = `${PREFIX}dead-letters`
-export const JOBS_TYPE = `${PREFIX}jobs`
-export const KV_TYPE = `${PREFIX}kv`
-export const LIMITS_TYPE = `${PREFIX}limits`
-export const RECEIPTS_TYPE = `${PREFIX}receipts`
-export const RECHECKS_TYPE = `${PREFIX}rechecks`
+/** Each needs a row in mesh/grants.ts [closed-by-default]. */
+const builtIn = (type: BuiltInType): string => type
+
+export const CONSUMERS_TYPE = builtIn('mesh:consumers')
+export const DEAD_LETTERS_TYPE = builtIn('mesh:dead-letters')
+export const JOBS_TYPE = builtIn('mesh:jobs')
+export const KV_TYPE = builtIn('mesh:kv')
+export const LIMITS_TYPE = builtIn('mesh:limits')
+export const RECEIPTS_TYPE = builtIn('mesh:receipts')
+export const RECHECKS_TYPE = builtIn('mesh:rechecks')
 
 /** Keys and dead letters are deleted by changing the actor that has them. So an erasure removes its earlier states. */
 export const erasesHistory = (actor: ActorKey): boolean =>

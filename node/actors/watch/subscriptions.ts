@@ -1,17 +1,21 @@
 // The watches that this peer has begun, one subscription for equal actor, method and arguments. Also delivers the frames
 // of watches, to these subscriptions and to the host.
 
-import { type BootId, type PeerId, typeOfActor } from '../../../mesh/ids.ts'
+import { GRANTS } from '../../../mesh/grants.ts'
+import type { BootId, PeerId } from '../../../mesh/ids.ts'
+import { HOSTS, isAmong } from '../../../mesh/registry/roles.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { PresenceIdentity } from '../../api/watch.ts'
-import { isHost, tokenOf } from '../../driver/rights.ts'
+import { notAllowed, refusalAsCaller, tokenOf } from '../../driver/rights.ts'
 import { Debounce, Sweep } from '../../ports/timing.ts'
 import { tracing } from '../../ports/tracing.ts'
 import type { CallServices } from '../call/call-services.ts'
 import { hashOf } from '../call/keys.ts'
+import { isPlainWatch } from '../call/plain-calls.ts'
 import type { Target } from '../call/target.ts'
 import { typeOfError } from '../messages/error-type.ts'
+import { toFrame } from '../messages/remote-error.ts'
 import {
   keyOfQuery,
   PRESENCE,
@@ -21,7 +25,6 @@ import {
   type ToWatcher,
   WATCH_SERVICE,
 } from '../messages/watch-frames.ts'
-import { DEAD_LETTERS_TYPE } from '../type/reserved.ts'
 import type { HostedWatches } from './hosted-watches.ts'
 import type { Following, Relay } from './reader.ts'
 import { type Follower, NOT_BEGUN, Subscription, type SubscriptionInit, TICK_MS } from './subscription.ts'
@@ -44,7 +47,10 @@ export class Subscriptions {
       for (const subscription of [...this.#all.values()]) subscription.tick()
     })
     this.#sweep = new Sweep(clock, 0, () => {
-      for (const subscription of [...this.#all.values()]) subscription.registryChanged()
+      const refusal = refusalAsCaller(mesh, 'a watch')
+      for (const subscription of [...this.#all.values()])
+        if (refusal) subscription.end(refusal)
+        else subscription.registryChanged()
     })
     mesh.onService(WATCH_SERVICE, (from, boot, body) => {
       const frame = readWatchFrame(body)
@@ -90,12 +96,10 @@ export class Subscriptions {
     }
     let subscription: Subscription | undefined
     const join = (): void => {
-      subscription = this.#services.closed()
-        ? undefined
-        : this.#subscription({ target, query, present, trace: span?.headers })
+      const error = this.#services.closed() ? closed() : refusalAsCaller(this.#services.mesh, 'a watch')
+      subscription = error ? undefined : this.#subscription({ target, query, present, trace: span?.headers })
       subscription?.add(follower)
-      if (subscription === undefined)
-        queueMicrotask(() => follower.hear({ ...NOT_BEGUN, isOver: true, error: closed() }))
+      if (error) queueMicrotask(() => follower.hear({ ...NOT_BEGUN, isOver: true, error }))
     }
     const follower: Follower = {
       hear: (state) => {
@@ -155,14 +159,20 @@ export class Subscriptions {
     const { mesh, closed: isClosed } = this.#services
     if (isClosed()) return
     const { token } = frame
-    const isOfHost = isHost(mesh, from)
+    const role = mesh.roleOf(from)
+    const granted = frame.kind === 'watch' && !isPlainWatch(frame) ? HOSTS : GRANTS.frame.watch[frame.kind]
+    if (!isAmong(role, granted)) {
+      if (frame.kind !== 'watch') return
+      const error = toFrame(notAllowed(mesh, 'this watch', from, granted))
+      return void this.#send(from, { kind: 'over', token, why: '', error })
+    }
     if (frame.kind === 'update' || frame.kind === 'waiting' || frame.kind === 'over')
-      return isOfHost ? this.#streams.get(token)?.hear(frame) : undefined
-    // Only consumers watch the dead letters, and they run at hosts.
-    if (!isOfHost && frame.kind === 'watch' && typeOfActor(frame.actor) === DEAD_LETTERS_TYPE) return
-    this.#hosted().receive(isOfHost ? frame : { ...frame, token: tokenOf(from, token) }, {
+      return this.#streams.get(token)?.hear(frame)
+    this.#hosted().receive(isAmong(role, HOSTS) ? frame : { ...frame, token: tokenOf(from, token) }, {
       watcher: boot,
-      send: (answer) => void this.#send(from, { ...answer, token }),
+      send: (answer) => {
+        if (isAmong(mesh.roleOf(from), granted)) this.#send(from, { ...answer, token }) // [role-holds-until-answer]
+      },
       queued: () => (from === mesh.self ? 0 : mesh.queued(from)),
     })
   }

@@ -18,7 +18,7 @@ import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import type { Door } from '../../../mesh/door.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import { hasSecret, isOpenInvite, memberOf } from '../../../mesh/registry/access.ts'
-import { allows, type Role } from '../../../mesh/registry/roles.ts'
+import { HOSTS, isAmong, isPromotion, type Role } from '../../../mesh/registry/roles.ts'
 import type { Access, Command, RegistryState, RejectReason } from '../../../mesh/registry/types.ts'
 import { WrongSecretError } from '../../api/errors.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
@@ -145,7 +145,7 @@ export class Authorizer implements Trust, Door {
   }
 
   expelledBy(peer: PeerId): void {
-    if (allows(this.credentials.roles.get(peer), 'host')) this.#witnesses.add(peer)
+    if (isAmong(this.credentials.roles.get(peer), HOSTS)) this.#witnesses.add(peer)
     this.#look()
   }
 
@@ -155,7 +155,7 @@ export class Authorizer implements Trust, Door {
   }
 
   get #hasHost(): boolean {
-    return this.#running?.network.connected().some(({ peer }) => allows(this.roleOf(peer), 'host')) === true
+    return this.#running?.network.connected().some(({ peer }) => isAmong(this.roleOf(peer), HOSTS)) === true
   }
 
   #isNewAdmin(applicant: Applicant): boolean {
@@ -225,7 +225,7 @@ export class Authorizer implements Trust, Door {
     const { credentials } = this
     if (credentials.isExpelled(this.#self)) return true
     if (this.#witnesses.size === 0 || this.#hasHost) return false
-    const hosts = [...credentials.roles].filter(([peer, role]) => peer !== this.#self && allows(role, 'host'))
+    const hosts = [...credentials.roles].filter(([peer, role]) => peer !== this.#self && isAmong(role, HOSTS))
     const witnesses = hosts.filter(([peer]) => this.#witnesses.has(peer))
     return witnesses.length >= 2 || (hosts.length === 1 && witnesses[0]?.[1] === 'admin')
   }
@@ -245,7 +245,7 @@ export class Authorizer implements Trust, Door {
       (key === meshKey && key === secrets[0]) ||
       invites.some(
         (each) =>
-          each.key === key && !allows(role, each.role) && isOpenInvite(each, this.#running!.driver.wall),
+          each.key === key && isPromotion(role, each.role) && isOpenInvite(each, this.#running!.driver.wall),
       )
     const own = ownKeys.find(({ publicKey }) => isBetter(publicKey))
     return own && { kind: 'redeem', key: own.publicKey, proof: own.proofFor(peer), peer, name, at: 0 }

@@ -3,7 +3,7 @@
 import type { PeerId } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { hasSecret, roleIn, runningAs } from '../../../mesh/registry/access.ts'
-import { ROLES, type Role, whyNotAllowed } from '../../../mesh/registry/roles.ts'
+import { ADMINS, ROLES, type Role, whyNotAllowed } from '../../../mesh/registry/roles.ts'
 import type { Command } from '../../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError, RoleTooLowError } from '../../api/errors.ts'
 import type { PeerRef } from '../../api/status.ts'
@@ -45,7 +45,7 @@ export async function checkAdmin(driver: MeshDriver, what: string): Promise<void
     runningAs(driver.registry!, 'admin').length > 0
       ? ''
       : `. No admin is running. If none will return, start this peer with the secret of the mesh (--secret-file), or run "mesh role ${name} admin" on most of the hosts`
-  throw new RoleTooLowError(whyNotAllowed(what, 'admin', name, role) + remedy)
+  throw new RoleTooLowError(whyNotAllowed(what, ADMINS, name, role) + remedy)
 }
 
 /** Rejects with ROLE_TOO_LOW or MESH_UNAVAILABLE. */

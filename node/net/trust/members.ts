@@ -8,7 +8,7 @@ import { goesOnAlone } from '../../../mesh/placement/replicas.ts'
 import { majority, meetsEveryMajority } from '../../../mesh/quorum.ts'
 import { isExpelled, isOpenInvite, memberOf, missingVotes, roleIn } from '../../../mesh/registry/access.ts'
 import { keepsAnything } from '../../../mesh/registry/copies.ts'
-import { allows, type Role } from '../../../mesh/registry/roles.ts'
+import { losesRights, type Role } from '../../../mesh/registry/roles.ts'
 import type { Command } from '../../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError, NotNeededError } from '../../api/errors.ts'
 import type {
@@ -95,9 +95,9 @@ export async function changeRole(parts: TrustParts, target: string, role: Role):
   const isVote = role === 'admin' && (await ownRole(driver)) === 'host'
   if (!isVote) await checkAdmin(driver, 'changing a role')
   const peer = findPeer(driver, target)
-  const isLower = !allows(role, roleIn(driver.registry!, peer)!)
-  const secret = isLower && newSecretAgainst(parts, peer)
-  if (isLower && role === 'call') await checkUnneeded(driver, peer)
+  const isDemotion = losesRights(roleIn(driver.registry!, peer), role)
+  const secret = isDemotion && newSecretAgainst(parts, peer)
+  if (isDemotion && role === 'call') await checkUnneeded(driver, peer)
   const outcome = await carryOut(
     parts,
     isVote ? { kind: 'nominate', peer } : { kind: 'role', peer, role, ...secret },

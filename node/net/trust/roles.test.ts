@@ -1,4 +1,4 @@
-// Each role does what it may, and tries what the next one may, on real peers. The hostile peer is a node whose own checks
+// Each role does what it may, and tries what the others may, on real peers. The hostile peer is a node whose own checks
 // are switched off, and whose driver and links the test uses directly.
 
 import { readFileSync, rmSync } from 'node:fs'
@@ -7,6 +7,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { anything } from '../../../checkpoint/shapes.ts'
 import { signed } from '../../../mesh/door.ts'
+import { GRANTS, type RequestKind } from '../../../mesh/grants.ts'
 import { actorKey, logKey, peerId } from '../../../mesh/ids.ts'
 import { lineageAfter } from '../../../mesh/lineage.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
@@ -17,6 +18,7 @@ import { DEAD_LETTERS } from '../../actors/task-queue/failed-work.ts'
 import { CREATE, DELETE, RESTART } from '../../actors/type/reserved.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { type MeshNode, restoreBackup } from '../../index.ts'
+import { Streams } from '../../web/http/streams.ts'
 import { decodeInvite } from '../transport/invite.ts'
 import { commands as kinds } from '../transport/schemas.ts'
 import { SigningKey } from '../transport/secret.ts'
@@ -93,21 +95,26 @@ async function allowedCommands(node: MeshNode): Promise<readonly string[]> {
   return [...allowed].sort()
 }
 
+test('a caller uses actors', async () => {
+  const [a, b] = await meshWith('call')
+  expect([await counterAt(b).get(), await counterAt(b).increment(), await b.hasActor(Counter, 'c')]).toEqual([
+    0,
+    1,
+    true,
+  ])
+  for await (const count of counterAt(b).watch.get())
+    if (count === 2 || !(await counterAt(a).increment())) break
+  await b.kv.put('k', 1)
+  expect((await b.actors({ type: 'Counter' })).actors).toMatchObject([{ name: 'c', peer: { name: 'a' } }])
+  await counterAt(b).send.fail()
+  await soon(async () => expect(await a.deadLetters()).toMatchObject([{ method: 'fail', attempts: 2 }]))
+})
+
 describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
-  test('uses actors, and is told what it may not do', async () => {
+  test('is told what it may not do', async () => {
     const [a, b] = await meshWith(role)
     expect(entryOf(b)).toMatchObject({ role, host: false, keep: role === 'keep' })
-    expect([
-      await counterAt(b).get(),
-      await counterAt(b).increment(),
-      await b.hasActor(Counter, 'c'),
-    ]).toEqual([0, 1, true])
-    for await (const count of counterAt(b).watch.get())
-      if (count === 2 || !(await counterAt(a).increment())) break
-    await b.kv.put('k', 1)
-    expect((await b.actors({ type: 'Counter' })).actors).toMatchObject([{ name: 'c', peer: { name: 'a' } }])
-    await counterAt(b).send.fail()
-    await soon(async () => expect(await a.deadLetters()).toMatchObject([{ method: 'fail', attempts: 2 }]))
+    await counterAt(a).increment()
     for (const deed of [
       () => b.deleteActor('Counter', 'c'),
       () => b.createActor(Counter, 'new'),
@@ -126,7 +133,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
 
   test('[command-needs-role]: gets no command, request or call of a host through', async () => {
     const [a, b] = await meshWith(role)
-    await counterAt(b).increment()
+    await counterAt(a).increment()
     const { driver } = modified(b)
     const host = insideOf(a).driver
     expect(await allowedCommands(b)).toEqual([
@@ -138,18 +145,21 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       'noop',
       ...(role === 'keep' ? ['purged'] : []),
       'remove',
-      'shard',
+      ...(role === 'call' ? ['shard'] : []),
       'stopping',
       ...(role === 'keep' ? ['stored'] : []),
     ])
-    const ofThePast = 'scanLog retainedJournals retainedObject watermark archived archiveNow'
-    for (const kind of `places names summary due blocks length cut actor save recovery ${ofThePast}`.split(
-      ' ',
-    ))
-      await expect(
-        driver.ask(host.self, requestType(kind, anything, anything), {}, 10_000),
-        kind,
-      ).rejects.toThrow('the role "host"')
+    Streams.of(a) // Only a peer with a gateway answers `batch`.
+    const answered: string[] = []
+    for (const kind of Object.keys(GRANTS.request) as RequestKind[]) {
+      const answer = await driver
+        .ask(host.self, requestType(kind, anything, anything), {}, 10_000)
+        .catch(String)
+      if (answer !== `Error: does not tell that to a peer with the role "${role}"`) answered.push(kind)
+    }
+    expect(answered.sort()).toEqual(
+      role === 'keep' ? ['copies'] : ['batch', 'copies', 'member', 'metrics', 'query', 'range', 'traces'],
+    )
     const alarm = {
       origin: { alarm: 1 },
       target: 'Counter/c',
@@ -172,6 +182,9 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       () => ({ seed: { id: 'any', at: 1 } }),
       ({ id }) => ({ resumes: { ...id, caller: host.boot } }),
       () => ({ chain: [actorKey('Counter', 'other')] }),
+      ...['consumers', 'jobs', 'limits', 'receipts', 'new'].map((type) => () => ({
+        actor: actorKey(`mesh:${type}`, 'all'),
+      })),
       () => ({ actor: DEAD_LETTERS, method: 'list', args: encode([{}]) }),
       () => ({ actor: DEAD_LETTERS, method: 'adopt', args: encode([alarm, 0]) }),
     ]
@@ -364,7 +377,7 @@ test('a state of an encrypted mesh cannot come from a host without the key', asy
 test('a running peer follows its role up and down, and no call is lost', async () => {
   const [a, b, c] = await meshWith('keep', 'call')
   const names = [...'0123456789abcdefghij']
-  const increment = () => Promise.all(names.map((name) => b.actor(Counter, name).increment()))
+  const increment = () => Promise.all(names.map((name) => a.actor(Counter, name).increment()))
   await a.setRole('c', 'host')
   await soon(() => expect(insideOf(a).driver.pointer!.replicas).toHaveLength(3))
   await increment()
@@ -387,7 +400,7 @@ test('[pointer-needs-signature]: a host that was away takes over from replicas a
   const rest = await Promise.all(
     [b, c, d].map(({ dataDir }) => start({ dataDir, keep: dataDir !== d.dataDir })),
   )
-  expect(await counterAt(rest[0]!).increment()).toBe(2)
+  expect(await counterAt(rest[2]!).increment()).toBe(2)
   expect(rest.map((node) => node.status().isHead)).toEqual([false, false, true])
   const began = performance.now()
   await rest[2]!.leave()
@@ -437,11 +450,11 @@ describe('a mesh whose only admin is gone', () => {
   })
 
   test('gets one by the secret, even if only replicas are left', async () => {
-    const [a, b, c] = await meshWith('keep', 'keep')
+    const [a, b] = await meshWith('keep', 'keep')
     await counterAt(a).increment()
     await Promise.all([a.close(), b.close()])
     const owner = await start({ dataDir: b.dataDir, secret: secretOf(a) })
-    expect(await counterAt(c).increment()).toBe(2)
+    expect(await counterAt(owner).increment()).toBe(2)
     await owner.invite()
   })
 

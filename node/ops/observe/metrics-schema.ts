@@ -81,7 +81,7 @@ const metrics = object<Omit<MeasuredPeer, 'missing'>>({
   }),
 })
 
-export const METRICS = requestType('metrics', anything, metrics, 'call')
+export const METRICS = requestType('metrics', anything, metrics)
 
 /** Short, because a user is waiting, and a healthy peer answers from memory. */
 export const ANSWER_MS = 2000

@@ -53,7 +53,6 @@ export const COPIES = requestType(
   'copies',
   anything,
   object<Copies>({ boot: text(), lengths: list(tuple(text(), count)), indexes: list(tuple(text(), flag)) }),
-  'call',
 )
 
 /** The replicas of each boot that has answered. */

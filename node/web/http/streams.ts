@@ -22,7 +22,6 @@ export const BATCH = requestType(
   'batch',
   object<Batch>({ stream: text(), user: text(), n: count, messages: text() }),
   where<Receipt>((value) => RECEIPTS.some((receipt) => receipt === value), 'a receipt'),
-  'call',
 )
 
 /** Longer than a stream lets a batch wait, and shorter than a client waits. */

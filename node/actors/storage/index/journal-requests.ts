@@ -59,10 +59,9 @@ export const TRACES = requestType(
   'traces',
   object<Extent & { actors: readonly ActorKey[] }>({ ...extent, actors: list(actor) }),
   rows,
-  'call',
 )
 /** With the length 0, an open journal is read as far as the peer has it. */
-export const RANGE = requestType('range', inRange, rows, 'call')
+export const RANGE = requestType('range', inRange, rows)
 export const NAMES = requestType(
   'names',
   inRange,

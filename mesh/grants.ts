@@ -1,0 +1,208 @@
+// Which roles may send what to another peer. The receiver looks it up here, so a modified sender gains nothing.
+//
+// Before you add a row, ask what its answer shows. A host decrypts what it answers. So a rented disk that could query an
+// index would read in the clear what it stores encrypted (docs/adr/0083).
+//
+// - [closed-by-default] Each kind of message, command, request and frame has a row, and so has each of the mesh's own actor
+//   types. There is no default: a kind without a row does not compile.
+// - [keepers-only-keep] The role `keep` gets what a member and a replica need, and nothing that an actor or an index answers.
+
+import type { MeshMessage } from './messages.ts'
+import { ADMINS, CALLERS, HOSTS, KEEPERS, MEMBERS, type Roles } from './registry/roles.ts'
+import type { Command } from './registry/types.ts'
+
+export const GRANTS = {
+  /** Checked in senders.ts. */
+  message: {
+    view: MEMBERS,
+    ping: MEMBERS,
+    pong: MEMBERS,
+    pingReq: MEMBERS,
+    pingAck: MEMBERS,
+    pointer: MEMBERS,
+    fetchAncestors: MEMBERS,
+    ancestors: MEMBERS,
+    follow: MEMBERS,
+    peek: MEMBERS,
+    cmd: MEMBERS,
+    relay: MEMBERS,
+
+    ack: KEEPERS,
+    logSealed: KEEPERS,
+    unknown: KEEPERS,
+    sealed: KEEPERS,
+    nack: KEEPERS,
+    busy: KEEPERS,
+    accepted: KEEPERS,
+    held: KEEPERS,
+    confirmed: KEEPERS,
+    peeked: KEEPERS,
+    fetch: KEEPERS,
+    fetched: KEEPERS,
+    surveyed: KEEPERS,
+
+    append: HOSTS,
+    seal: HOSTS,
+    accept: HOSTS,
+    fill: HOSTS,
+    confirm: HOSTS,
+    records: HOSTS,
+    done: HOSTS,
+    campaigning: HOSTS,
+    offer: HOSTS,
+    roll: HOSTS,
+    suggest: HOSTS,
+    survey: HOSTS,
+    relayed: HOSTS,
+    notRelayed: HOSTS,
+
+    vote: ADMINS,
+  } satisfies Record<MeshMessage['kind'], Roles>,
+
+  /** Checked in registry/permissions.ts, which explains `head` [head-only-commands] and `proof` [head-checks-join-proof]. */
+  command: {
+    redeem: 'proof',
+
+    noop: MEMBERS,
+    admit: MEMBERS,
+    attach: MEMBERS,
+    detach: MEMBERS,
+    stopping: MEMBERS,
+    leaving: MEMBERS,
+    left: MEMBERS,
+    remove: MEMBERS,
+
+    shard: CALLERS,
+
+    stored: KEEPERS,
+    purged: KEEPERS,
+
+    use: HOSTS,
+    open: HOSTS,
+    close: HOSTS,
+    trim: HOSTS,
+    markCold: HOSTS,
+    surveyed: HOSTS,
+    occupy: HOSTS,
+    audit: HOSTS,
+    ended: HOSTS,
+    counted: HOSTS,
+    acceptLoss: HOSTS,
+    move: HOSTS,
+    released: HOSTS,
+    migrating: HOSTS,
+    passed: HOSTS,
+    downgrade: HOSTS,
+    steady: HOSTS,
+    notice: HOSTS,
+    trying: HOSTS,
+    tried: HOSTS,
+    nominate: HOSTS,
+    erasable: HOSTS,
+    erase: HOSTS,
+    inspected: HOSTS,
+    lend: HOSTS,
+    copied: HOSTS,
+    resume: HOSTS,
+
+    retire: 'head',
+    rekeep: 'head',
+    recover: 'head',
+    assign: 'head',
+    compacted: 'head',
+    clockSetBack: 'head',
+    useKey: 'head',
+    dropKey: 'head',
+
+    invite: ADMINS,
+    succeed: ADMINS,
+    withdraw: ADMINS,
+    rotate: ADMINS,
+    expel: ADMINS,
+    role: ADMINS,
+  } satisfies Record<Command['kind'], Roles | 'head' | 'proof'>,
+
+  /** Checked in node/driver/requests.ts. Only the peer that was asked can answer. */
+  request: {
+    // The lengths of logs, for the readiness of any peer.
+    copies: MEMBERS,
+
+    // Which actors exist, the rows of indexes, and what a client posts to its event stream.
+    member: CALLERS,
+    traces: CALLERS,
+    range: CALLERS,
+    query: CALLERS,
+    batch: CALLERS,
+    // Metrics have the texts of errors.
+    metrics: CALLERS,
+
+    // Journals and their past.
+    names: HOSTS,
+    places: HOSTS,
+    summary: HOSTS,
+    due: HOSTS,
+    blocks: HOSTS,
+    length: HOSTS,
+    scanLog: HOSTS,
+    retainedJournals: HOSTS,
+    retainedObject: HOSTS,
+
+    // States, the change feed and unique values.
+    scan: HOSTS,
+    tail: HOSTS,
+    states: HOSTS,
+    shape: HOSTS,
+    claim: HOSTS,
+    intents: HOSTS,
+    consumer: HOSTS,
+
+    // Backups and the archive.
+    cut: HOSTS,
+    watermark: HOSTS,
+    archived: HOSTS,
+    archiveNow: HOSTS,
+
+    // Running actors.
+    transaction: HOSTS,
+    culprit: HOSTS,
+    workflows: HOSTS,
+    actor: HOSTS,
+    save: HOSTS,
+    recovery: HOSTS,
+  },
+
+  /** By service. Checked in node/actors/call/exchange.ts and node/actors/watch/subscriptions.ts. */
+  frame: {
+    call: {
+      call: CALLERS,
+      cancel: CALLERS,
+      answer: HOSTS,
+      probe: HOSTS,
+      refuse: HOSTS,
+    },
+    watch: {
+      watch: CALLERS,
+      got: CALLERS,
+      unwatch: CALLERS,
+      update: HOSTS,
+      waiting: HOSTS,
+      over: HOSTS,
+    },
+  },
+
+  /** Who may call and watch the mesh's own actors. Checked in node/actors/call/plain-calls.ts. */
+  builtIn: {
+    'mesh:kv': CALLERS,
+    'mesh:rechecks': CALLERS,
+    'mesh:consumers': HOSTS,
+    'mesh:dead-letters': HOSTS,
+    'mesh:jobs': HOSTS,
+    'mesh:limits': HOSTS,
+    'mesh:receipts': HOSTS,
+  },
+} as const
+
+export type RequestKind = keyof typeof GRANTS.request
+export type BuiltInType = keyof typeof GRANTS.builtIn
+/** `ask` and `tell` carry requests and their answers. */
+export type Service = keyof typeof GRANTS.frame | 'ask' | 'tell'
