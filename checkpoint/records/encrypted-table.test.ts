@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { type Change, MemoryTable, type SortedTable } from '../store/sorted-table.ts'
 import { Cipher } from './cipher.ts'
 import { EncryptedTable } from './encrypted-table.ts'
@@ -96,3 +96,29 @@ test.each([0, 2000])(
     expect(await inner.count('p', 'q')).toBe(await inner.count('h', 'i'))
   },
 )
+
+test('[large-write-is-staged]: scattered changes take small writes, and a crash between them leaves no trace', async () => {
+  const [plain, inner] = [new MemoryTable(), new MemoryTable()]
+  const rows = run(0, 1200).map(([key]): Change => [key, new Uint8Array(10_000)])
+  const changes = [
+    ...run(0, 1200, 7).filter((_, n) => n % 4 === 0),
+    ...run(0, 1200).filter((_, n) => n % 9 === 1),
+  ]
+  const outline = async (table: SortedTable) =>
+    (await whole(table)).map(([key, { length }]) => `${key} ${length}`)
+  for (const table of [plain, over(inner)]) await table.write(rows)
+  const [before, write] = [await outline(inner), inner.write.bind(inner)]
+  const writes = vi
+    .spyOn(inner, 'write')
+    .mockImplementationOnce(write)
+    .mockRejectedValueOnce(new Error('crash'))
+  await expect(over(inner).write(changes)).rejects.toThrow('crash')
+  expect(await outline(over(inner))).toEqual(await outline(plain))
+  expect(await outline(inner)).toEqual(before)
+
+  for (const table of [plain, over(inner)]) await table.write(changes)
+  expect(await outline(over(inner))).toEqual(await outline(plain))
+  expect(await inner.count('p', 'q')).toBe(await inner.count('h', 'i'))
+  for (const [written] of writes.mock.calls)
+    expect(written.reduce((sum, [, value]) => sum + (value?.length ?? 0), 0)).toBeLessThan(5e6)
+})

@@ -3,11 +3,14 @@
 //
 //     p<id>    the rows of a partition
 //     h<id>    its header, which is read at the start
+//     n<id>    that partition is staged: it belongs to a write that has not ended
 //     sum      the sum of the stamps of all partitions
 //
 // - [partitions-fit-together] Each version of a partition has a secret random stamp. Its rows decrypt only with that, and
 //   the stamps must add up. So nobody without the key can drop a partition, or put an older one back.
 // - [purge-changes-key] After a purge, only the present key opens anything in the table.
+// - [large-write-is-staged] A thousand tiny changes may rewrite a thousand partitions. Beyond a few megabytes, those are
+//   written ahead under new IDs. They count only with their headers, which the last write brings. A start deletes the rest.
 
 import { randomInt } from 'node:crypto'
 import { type Change, placeOf, type Row, type SortedTable } from '../store/sorted-table.ts'
@@ -23,6 +26,8 @@ const FEWEST_ROWS = 16
 /** What is decrypted between two reads from the disk: some milliseconds of work. */
 const PARTITIONS_PER_READ = 16
 const HEADERS_PER_READ = 256
+/** [large-write-is-staged] */
+const WRITE_BYTES = 2 * 1024 * 1024
 /** Each wrong guess costs an attacker a start of the peer, which then deletes the table. */
 const STAMPS = 2 ** 47
 const SUM = 'sum'
@@ -160,6 +165,9 @@ export class EncryptedTable implements SortedTable {
 
   async #load(): Promise<Partitions> {
     const all = new Partitions()
+    const staged = await this.#inner.range('n', 'o', Number.POSITIVE_INFINITY)
+    if (staged.length > 0)
+      await this.#inner.write(staged.flatMap(([key]): Change[] => [[key], [`p${key.slice(1)}`]]))
     const [sum] = await this.#inner.get([SUM])
     if (sum === undefined && (await this.#inner.range('', '\uffff', 1)).length === 0) return all
     const headers: Header[] = []
@@ -201,6 +209,9 @@ export class EncryptedTable implements SortedTable {
   /** `changes`: by the position of their partition. */
   async #rewrite(all: Partitions, changes: ReadonlyMap<number, readonly Change[]>): Promise<void> {
     const batch: Batch = new Map()
+    /** The partitions with new IDs that are still in the batch. */
+    const fresh: number[] = []
+    let [bytes, stageAt] = [0, 2 * WRITE_BYTES]
     // From the last to the first, so that the positions of those to come stay the same.
     for await (const [at, before] of this.#read(
       all,
@@ -211,11 +222,29 @@ export class EncryptedTable implements SortedTable {
       if (joins) for await (const [, next] of this.#read(all, [at + 1], batch)) rows.push(...next)
       const ids = all.headers.slice(at, at + (joins ? 2 : 1)).map(([id]) => id)
       for (const id of ids) batch.set(`p${id}`, undefined).set(`h${id}`, undefined)
-      const headers = split(rows).map((part, n) => this.#put(batch, ids[n] ?? ++all.lastId, part))
+      const reused = bytes < WRITE_BYTES ? ids : []
+      const headers = split(rows).map((part, n) => this.#put(batch, reused[n] ?? ++all.lastId, part))
       all.splice(at, ids.length, headers)
+      for (const [id] of headers) bytes += batch.get(`p${id}`)!.length
+      for (const [id] of headers.slice(reused.length)) fresh.push(id)
+      if (bytes < stageAt) continue
+      await this.#stage(batch, fresh.splice(0))
+      stageAt = bytes + WRITE_BYTES
     }
     batch.set(SUM, this.#encrypt(SUM, all.sum))
     await this.#inner.write(Array.from(batch, ([key, value]) => (value ? [key, value] : [key])))
+  }
+
+  /** [large-write-is-staged]. Moves these partitions from the batch into the table, unless they have joined others. */
+  #stage(batch: Batch, ids: readonly number[]): Promise<void> {
+    const changes: Change[] = []
+    for (const id of ids) {
+      const value = batch.get(`p${id}`)
+      if (value === undefined) continue
+      changes.push([`p${id}`, value], [`n${id}`, encode(true)])
+      batch.set(`n${id}`, undefined).delete(`p${id}`)
+    }
+    return this.#inner.write(changes)
   }
 
   #put(batch: Batch, id: number, rows: readonly Row[]): Header {

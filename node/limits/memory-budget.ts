@@ -26,7 +26,10 @@ export interface MemoryLimits {
 
 export interface MemoryBudget {
   readonly bytes: number
-  readonly limits: Pick<RuntimeLimits, 'actorBytes' | 'crowd' | 'pendingBytes' | 'cacheBytes' | 'recordBytes'>
+  readonly limits: Pick<
+    RuntimeLimits,
+    'actorBytes' | 'crowd' | 'pendingBytes' | 'readBytes' | 'cacheBytes' | 'recordBytes'
+  >
   /** The size of a memtable. The databases in `store/`, `index/` and `rows/` have up to two each. */
   readonly writeBufferBytes: number
 }
@@ -47,6 +50,7 @@ export function memoryBudget(
       // Memory that nobody has granted is taken only for actors that are in use.
       crowd: granted === undefined ? CROWD : Number.POSITIVE_INFINITY,
       pendingBytes: part(1 / 8, defaultLimits.pendingBytes),
+      readBytes: part(1 / 64, defaultLimits.readBytes),
       cacheBytes: part(1 / 64, defaultLimits.cacheBytes),
       recordBytes: part(1 / 32, defaultLimits.recordBytes),
     },

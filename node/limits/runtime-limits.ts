@@ -7,6 +7,8 @@ export interface RuntimeLimits {
   readonly mailboxLimit: number
   /** The weight of the app's unanswered calls. More are refused, because they would fill the memory. See {@link weightOfCall}. */
   readonly pendingBytes: number
+  /** For the rows that queries are reading at one time, and again for the states. Further ones wait. */
+  readonly readBytes: number
   /** Different watches per actor. Each of them runs after every change. */
   readonly watchLimit: number
   /** Encoded size of a call's arguments, of its result and of its change, which must fit into one frame. */
@@ -33,6 +35,8 @@ export const defaultLimits: RuntimeLimits = {
   mailboxLimit: 10_000,
   // More than 100,000 small calls, which a mesh answers within seconds.
   pendingBytes: 256 * 1024 * 1024,
+  // More at a time would only wait for the threads of the store.
+  readBytes: 32 * 1024 * 1024,
   watchLimit: 10_000,
   maxBytes: 64 * 1024 * 1024,
   // A thousand times the cost of loading the actor again, and short enough that memory follows the actors in use.

@@ -4,6 +4,7 @@
 //
 // - [kept-entries-fit-state] They count only for the revision of the state for which they were made. Any change that was not
 //   checked here, such as an import or a transaction, leads to another revision, and so ends them.
+// - [kept-entries-are-weighed] They count in the weight of their actor. Those that dwarf its state are not kept.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { Patch } from '../../../checkpoint/records/patches.ts'
@@ -12,6 +13,8 @@ import type { IndexInfo } from '../type/indexes.ts'
 
 /** Fewer are made again in less time than a call takes. */
 export const MANY_ENTRIES = 32
+/** Kept entries have at most so many bytes, plus a multiple of their state's. */
+const [SPARE_BYTES, TIMES_STATE] = [128 * 1024, 4]
 
 export type KeptEntries = Map<IndexInfo, { readonly encoded: Uint8Array; readonly reads: Footprint }>
 
@@ -35,6 +38,12 @@ function presentOf(log: object): KeptEntries | undefined {
 export const keptEntriesOf = (stored: object, index: IndexInfo): Uint8Array | undefined =>
   presentOf(stored)?.get(index)?.encoded
 
+/** [kept-entries-are-weighed] */
+export function keptBytesOf(log: ActorLog): number {
+  const kept = ofLogs.get(log)?.entries.values()
+  return kept?.reduce((sum, { encoded }) => sum + encoded.length, 0) ?? 0
+}
+
 /** Those that the patch is going to leave as they are. */
 export function sparedBy(log: ActorLog, patch: Patch | undefined): KeptEntries {
   const present = presentOf(log)
@@ -46,6 +55,8 @@ export function sparedBy(log: ActorLog, patch: Patch | undefined): KeptEntries {
 
 /** These are the entries after the patches, if the log gets those next. */
 export function expectEntries(log: ActorLog, patches: Uint8Array, entries: KeptEntries): void {
+  const most = SPARE_BYTES + TIMES_STATE * (log.bytes + patches.length)
+  for (const [index, { encoded }] of entries) if (encoded.length > most) entries.delete(index)
   if (entries.size > 0) ofChanges.set(patches, { log, revision: log.revision + 1, entries })
 }
 

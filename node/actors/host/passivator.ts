@@ -6,6 +6,7 @@
 import { ACTOR_BYTES } from '../../limits/runtime-limits.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { Activation, ActivationUse } from '../activation/activation.ts'
+import { keptBytesOf } from '../activation/kept-entries.ts'
 import { Lru } from '../storage/read/lru.ts'
 import type { HostParts } from './residents.ts'
 
@@ -34,7 +35,7 @@ function weightOf({ info, log: { now: log } }: Activation): number {
   if (log === undefined) return fixed
   const { bytes, keys, taskQueue } = log
   const stored = (keys?.bytes ?? 0) + taskQueue.sendBytes + taskQueue.workflows.bytes
-  return fixed + stored + bytes * DECODED * (info.ownState ? 2 : 1)
+  return fixed + stored + keptBytesOf(log) + bytes * DECODED * (info.ownState ? 2 : 1)
 }
 
 export class Passivator implements ActivationUse {

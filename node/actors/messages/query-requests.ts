@@ -211,12 +211,14 @@ export interface QueryRequest {
 export type NamesByKey = readonly (readonly [key: string, names: readonly string[]])[]
 
 export interface QueryAnswer extends IndexStatus {
-  /** For `kept`: the encoded entries of each, or null. */
+  /** For `kept`: the encoded entries of each, or null. It ends early if they are large. */
   readonly kept?: readonly (Uint8Array | null)[]
   /** With a page: the names of its order, for its cursor. */
   readonly orders?: readonly number[]
   /** This replica may have other keys than that of the page before had. */
   readonly isReordered?: boolean
+  /** The result is left out, because the watch has it already. */
+  readonly isSeen?: boolean
   /** An encoded page, count or page of counts, if the index is ready. */
   readonly result?: Uint8Array
   /** About how long the replica has worked for it. */
@@ -265,6 +267,7 @@ export const QUERY = requestType(
     kept: optional(list(nullable(bytes))),
     orders: optional(orderNames),
     isReordered: optional(flag),
+    isSeen: optional(flag),
     result: optional(bytes),
     costMs: optional(amount()),
   }),

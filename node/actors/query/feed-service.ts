@@ -1,5 +1,7 @@
 // Answers the requests of the change feed (change-feed.ts): as the writer of a journal, as its replica, and as the owner of
 // a name. None of them starts an actor. But an owner converts an old state before it shows it, so that all readers see the same one.
+//
+// - [full-answer-makes-nothing] Once an answer is full, no further state is encoded for it, and no further rows are made.
 
 import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { isTombstone, readHeader } from '../../../checkpoint/records/records.ts'
@@ -23,6 +25,7 @@ import { downgradeTarget, liveHostsOf } from '../../../mesh/registry/migrations.
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { TooLargeError } from '../../api/errors.ts'
 import { within } from '../../ports/timing.ts'
+import { ByteSemaphore } from '../../scheduling/byte-semaphore.ts'
 import type { Conversion } from '../activation/converter.ts'
 import { keptEntriesOf } from '../activation/kept-entries.ts'
 import { START } from '../activation/poison-checks.ts'
@@ -42,7 +45,6 @@ import {
   TAIL_WAIT_MS,
   type Tail,
   type TailRequest,
-  type Wanted,
 } from '../messages/query-requests.ts'
 import { newestOf, restore } from '../storage/read/restore.ts'
 import { lastOfEach, mentionsIn } from '../storage/write/recent-records.ts'
@@ -145,18 +147,40 @@ export async function scan(
 
 /** The part of a request that is loaded at one time. */
 interface Wave extends StatesRequest {
-  /** The bytes of its largest state so far. */
+  /** The bytes that each of its states may have. */
+  readonly expected: number
+  /** The bytes of its largest state or content so far. */
   largest: number
+  /** The bytes that the answer can still take. */
+  room: number
+  /** The actors that have found no room. The first always does. */
+  readonly left: Set<ActorKey>
+}
+
+/** [full-answer-makes-nothing] */
+function isLeftOut({ room, actors, left }: Wave, key: ActorKey): boolean {
+  if (room <= 0 && key !== actors[0]![0]) left.add(key)
+  return left.has(key)
+}
+
+function addTo(wave: Wave, content: Content): Content {
+  const bytes = sizeOf(content)
+  wave.room -= bytes
+  wave.largest = Math.max(wave.largest, bytes)
+  return content
 }
 
 export class FeedService {
   /** By type: the bytes that its next state may have. It halves with each wave of smaller ones. */
   readonly #expected = new Map<string, number>()
   readonly #parts: QueryParts
+  /** For the sleeping actors of all requests. */
+  readonly #loads: ByteSemaphore
 
   constructor(parts: QueryParts) {
     const { mesh } = parts
     this.#parts = parts
+    this.#loads = new ByteSemaphore(parts.limits.readBytes)
     mesh.answer(TAIL, (asked) => this.#tail(asked))
     mesh.answer(SCAN, async (asked) => (await scan(parts, asked)) ?? refuse('does not hold these blocks'))
     mesh.answer(STATES, (asked) => this.#states(asked))
@@ -213,7 +237,14 @@ export class FeedService {
       )
       if (fitting < 1 && found.length > 0) break
       const actors = asked.actors.slice(found.length, found.length + Math.max(1, fitting))
-      const wave: Wave = { ...asked, actors, largest: 1 }
+      const wave: Wave = {
+        ...asked,
+        actors,
+        expected,
+        largest: 1,
+        room: ANSWER_BYTES - total,
+        left: new Set(),
+      }
       if (asked.isBackground)
         await mesh.background.spend(
           'backfill',
@@ -222,7 +253,8 @@ export class FeedService {
         )
       const loaded = await Promise.all(actors.map(([actor, epoch]) => this.#lookUp(actor, epoch, wave)))
       this.#expected.set(type, Math.max(wave.largest, expected / 2))
-      for (const newest of loaded) {
+      for (const [n, newest] of loaded.entries()) {
+        if (wave.left.has(actors[n]![0])) return answer()
         total += newest?.[2] ? sizeOf(newest[2]) : 0
         if (total > ANSWER_BYTES && found.length > 0) return answer()
         found.push(newest)
@@ -285,9 +317,8 @@ export class FeedService {
     const cached = log === undefined && !absence ? this.#cached(resident, asked) : undefined
     if (cached !== undefined) return [incarnation, sequence, cached]
     const services = { reader, makeRef, slicing: this.#parts }
-    const stored = absence
-      ? undefined
-      : (log ?? (await restore(services, key, { ...written!, incarnation }, cipher, kind !== 'read')))
+    const load = () => restore(services, key, { ...written!, incarnation }, cipher, kind !== 'read')
+    const stored = absence ? undefined : (log ?? (await this.#loads.run(asked.expected, load)))
     if (stored && !log && kind === 'read') reader.records.keepState(key, written!, stored)
     if (stored !== undefined && conversion === undefined && this.#needsConversion(resident, stored, asked)) {
       // A new index would write every state again, and leave no room for the deletions that free the disk.
@@ -301,6 +332,7 @@ export class FeedService {
     let unfit = typeof conversion === 'object' ? conversion.why : undefined
     if (stored && whyNoHost && !(await shapes.canUse(types.find(typeOfActor(key))!, key, stored)))
       unfit = `it has no host that could convert its state: ${whyNoHost}`
+    if (isLeftOut(asked, key)) return null
     // The state is taken first, because a busy actor always has a record that is not acknowledged yet.
     const taken = stored && this.#contentOf(resident, stored, asked, unfit)
     const [content] = await Promise.all([taken, log?.whenDurable(sequence)]) // [durable-before-output]
@@ -391,19 +423,22 @@ export class FeedService {
       const origin = { actor: key, method: START.method }
       try {
         const back = besideCalls(() => inOlderVersion(info, stored, older, this.#parts.makeRef), { origin })
-        return { ...this.#describe(resident, undefined, back, want, undefined), wasConverted: true }
+        return { ...this.#describe(resident, undefined, back, asked, undefined), wasConverted: true }
       } catch (error) {
         if (!(error instanceof UnfitState)) throw error
         return { version, unfit: error.message } // The other states of the request are still of use.
       }
     }
-    if (!isTakenBack || want.kind !== 'rows') return this.#describe(resident, info, stored, want, unfit)
-    const asStored = this.#describe(resident, undefined, stored, want, undefined)
+    if (!isTakenBack || want.kind !== 'rows') return this.#describe(resident, info, stored, asked, unfit)
+    const asStored = this.#describe(resident, undefined, stored, asked, undefined)
     return shapes.preview(info, key, stored).then(
-      (newer) => ({
-        ...this.#describe(resident, info, newer, want, undefined),
-        ...(asStored.state && { version: asStored.version, state: asStored.state }),
-      }),
+      (newer) =>
+        isLeftOut(asked, key)
+          ? asStored
+          : {
+              ...this.#describe(resident, info, newer, asked, undefined),
+              ...(asStored.state && { version: asStored.version, state: asStored.state }),
+            },
       (error: Error) => ({ version: asStored.version, unfit: error.message }),
     )
   }
@@ -413,16 +448,18 @@ export class FeedService {
     { key, activation }: Resident,
     info: TypeInfo | undefined,
     stored: Stored,
-    want: Wanted,
+    wave: Wave,
     unfit: string | undefined,
   ): Content {
+    const { want } = wave
     const { limits, hosting, mesh } = this.#parts
     const { version } = stored
     const encoded = (): Content['state'] => {
       const state = encode(stored.state)
       return [state.length > limits.maxBytes ? new Uint8Array() : state, stored.fields, stored.init]
     }
-    if (want.kind !== 'rows') return { version, state: encoded(), unfit, owner: info && mesh.boot }
+    if (want.kind !== 'rows')
+      return addTo(wave, { version, state: encoded(), unfit, owner: info && mesh.boot })
     if (unfit !== undefined) return { version, unfit }
     // The registry learns only a moment later that a start has succeeded.
     if (!activation?.live && hosting().host.isQuarantined(key))
@@ -435,7 +472,7 @@ export class FeedService {
     })
     const areAlike = want.indexes.every(([, definition], n) => rows[n]?.[0] === definition)
     const made = { version, rows, shape: hash53(`${version} ${stored.fields}`) }
-    return areAlike || version !== want.version ? made : { ...made, state: encoded() }
+    return addTo(wave, areAlike || version !== want.version ? made : { ...made, state: encoded() })
   }
 }
 

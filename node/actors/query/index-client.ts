@@ -213,7 +213,7 @@ export class IndexClient implements InvokeIndex {
       failed = ''
       stale.stop()
       pause.reset()
-      if (position === undefined || position !== state.position || !state.live) {
+      if (!attempt.isSeen && (position === undefined || position !== state.position || !state.live)) {
         const value = followingValue(state.value, [VALUE, this.#resultOf(attempt)])
         tell({ value, position, hasValue: true, live: true })
       }

@@ -7,6 +7,7 @@
 // - [reordered-cursor-is-refused] A page continues only from one with the same order of rows. A release changes the keys of
 //   each replica at another time, so a cursor names that order.
 // - [duplicates-are-shown] Actors that share a key of a unique index are named in its status and in the log.
+// - [large-pages-take-turns] Queries read only so many bytes of rows at a time, and a waiting watch holds none.
 // - [drop-after-successors] A host that is no longer chosen keeps its replicas until the chosen ones are ready.
 
 import { hash } from 'node:crypto'
@@ -20,6 +21,7 @@ import { hash53 } from '../../../mesh/placement/hash.ts'
 import { failsBroadly, shardsOfType } from '../../../mesh/registry/migrations.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
 import { Debounce, NO_LIMIT_MS, pollUntil, Signal } from '../../ports/timing.ts'
+import { ByteSemaphore } from '../../scheduling/byte-semaphore.ts'
 import {
   CLAIM,
   type ClaimRequest,
@@ -48,6 +50,7 @@ import {
 import { Indexer, type IndexReplica } from './indexer.ts'
 import { ANSWER_MS, type QueryParts } from './parts.ts'
 import { RangeWaiters } from './range-waiters.ts'
+import { rowsAtOnce } from './selected-rows.ts'
 
 /** After the table has failed. */
 const AGAIN_MS = 1000
@@ -126,6 +129,8 @@ export class IndexService {
   readonly #again: Debounce
   readonly #spare: Debounce
   readonly #report: Debounce
+  /** [large-pages-take-turns] */
+  readonly #reads: ByteSemaphore
   #table: IndexTable | undefined
   /** Counts the names for an order of rows that were made here. */
   #orders = 0
@@ -135,6 +140,7 @@ export class IndexService {
   constructor(parts: QueryParts, sorted: SortedTable) {
     this.#parts = parts
     this.#sorted = sorted
+    this.#reads = new ByteSemaphore(parts.limits.readBytes)
     this.#types = parts.types.all.filter(({ indexes }) => indexes.length > 0)
     this.#again = new Debounce(parts.clock, AGAIN_MS, () => void this.#load())
     this.#spare = new Debounce(parts.clock, SPARE_MS, () => void this.#dropSpare())
@@ -423,7 +429,8 @@ export class IndexService {
           .catch((error) => Promise.reject(new Error(`cannot catch up: ${reasonOf(error)}`))) // [query-catches-up]
       const wasWhole = isWhole(stored)
       const { orders: earlier } = stored
-      const { found, costMs } = await table.select(stored, selection)
+      const bytes = Math.min(stored.rows, rowsAtOnce(selection)) * (stored.largestRow ?? 0)
+      const { found, costMs } = await this.#reads.run(bytes, () => table.select(stored, selection))
       const orders = earlier.filter((order) => stored.orders.includes(order))
       const status = await this.#statusOf(replica)
       if (!status.ready) return status
@@ -514,8 +521,8 @@ export class IndexService {
     if (replica.waiters.isEmpty) replica.indexer!.hurry()
     const remove = replica.waiters.add({ selection, wake })
     try {
-      const answer = await this.#read(replica, selection)
-      if (answer.result === undefined || digestOfResult(answer.result) !== seen) return answer
+      const answer = await this.#read(replica, selection).then((read) => withoutSeen(read, seen))
+      if (!answer.isSeen) return answer
       if (!isChanged && !isReplaced) await woken.wait(WATCH_WAIT_MS)
       return isChanged ? await this.#read(replica, selection, true) : answer
     } finally {
@@ -523,6 +530,11 @@ export class IndexService {
       if (!isReplaced) this.#held.delete(id)
     }
   }
+}
+
+function withoutSeen(answer: QueryAnswer, seen: string): QueryAnswer {
+  const { result, ...rest } = answer
+  return result !== undefined && digestOfResult(result) === seen ? { ...rest, isSeen: true } : answer
 }
 
 function resultOf(found: StoredPage | number, readMs: number): Pick<QueryAnswer, 'result' | 'costMs'> {

@@ -36,7 +36,7 @@ async function open(sorted: SortedTable = new MemoryTable()) {
         name,
         keys && [{ maker: '0', shape: 0, entries: encode(keys.map((key) => [key, undefined])) }],
       ]),
-      [] as unknown as Cursor,
+      () => [] as unknown as Cursor,
       false,
     )
   const index = makeIndexRef({ select, watch: unused, status: unused })

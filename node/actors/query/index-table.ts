@@ -2,6 +2,7 @@
 //
 //     <n> r <key> <name>    a row: its name, key and value
 //     <n> a <name>          all entries of that actor, by which its next change finds the old rows, and who has made them
+//     <n> e <name> <i>      their further pieces, if they are large (stored-entries.ts)
 //     <n> x <name>          why the actor has no newer ones
 //     <n> k <key>           the number of rows with that key, if the index is unique. Unlike a range, many are read in one trip
 //     <n> d <key>           that key has several rows
@@ -12,6 +13,8 @@
 // - [merge-sees-one-moment] No rows are written between the reads of a page with several prefixes. A row that moves from one
 //   to another would be on it twice, or not at all.
 // - [unfit-keeps-rows] An actor whose rows cannot be made keeps those that it had, and so its unique values.
+// - [write-has-few-bytes] One write takes only as many actors as have few bytes of entries together, or else one. The old
+//   entries count, too: deleting an actor takes as much memory as adding it.
 
 import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -26,9 +29,20 @@ import { forEachRange, IndexRows } from './index-rows.ts'
 import { type ChangedRow, type Counted, PrefixCounts, positionAfter } from './prefix-counts.ts'
 import { ReadWriteLock } from './read-write-lock.ts'
 import { countSelected, selectedRows } from './selected-rows.ts'
+import {
+  changesFor,
+  type Header,
+  hasPieces,
+  headerKey,
+  headerOf,
+  type Made,
+  readWhole,
+} from './stored-entries.ts'
 
 /** Rows that are deleted in one write. */
 const SWEEP_ROWS = 512
+/** [write-has-few-bytes]. On its way into the table, a tiny entry takes a hundred times its encoded size. */
+export const WRITE_BYTES = 128 * 1024
 const SHARED_ORDERS = MOST_ORDERS - 1
 
 export interface StoredIndex {
@@ -37,6 +51,8 @@ export interface StoredIndex {
   title: string
   cursor: Cursor | undefined
   rows: number
+  /** The bytes of the largest row that it has ever had. */
+  largestRow?: number
   /** The number of actors by the maker of their rows: a definition of the index, {@link FAILED} or {@link UNKNOWN}. */
   makers: Readonly<Record<string, number>>
   /** Those that have failed, and have never had rows. */
@@ -59,18 +75,11 @@ export const FAILED = '!'
 /** Its owner's class lacks the index, and no other can use its state yet. */
 export const UNKNOWN = '?'
 
-/** `entries`: an encoded list of keys with their values. Left out if the old ones stay [unfit-keeps-rows]. */
-export interface Made {
-  readonly maker: string
-  /** A hash of the state's version and fields. */
-  readonly shape: number
-  readonly entries?: Uint8Array | undefined
-  /** With {@link FAILED} and {@link UNKNOWN}. */
-  readonly why?: string | undefined
-}
-
 /** What an actor has in each of some indexes; undefined if it does not exist. */
 export type ActorUpdate = readonly [name: string, made: readonly Made[] | undefined]
+
+export const bytesIn = ([, made = []]: ActorUpdate): number =>
+  made.reduce((sum, { entries }) => sum + (entries?.length ?? 0), 0)
 
 /** `next`: the position of the last row, unless that is the last of the selection. */
 export interface StoredPage<Row = IndexRow | PrefixCount> {
@@ -158,24 +167,26 @@ export class IndexTable {
   }
 
   /**
-   * [rows-with-cursor]. Resolves with what has changed in each index. One at a time for an index, with each name once.
-   * `isByCode`: the states are those from which the old rows were made.
+   * Writes the first updates, and resolves with their number and with what has changed in each index. One at a time for an
+   * index, with each name once. `isByCode`: the states are those from which the old rows were made.
    */
   async apply(
     indexes: readonly StoredIndex[],
-    updates: readonly ActorUpdate[],
-    cursor: Cursor,
+    all: readonly ActorUpdate[],
+    cursorAfter: (taken: number) => Cursor,
     isByCode: boolean,
-  ): Promise<readonly (readonly ChangedRow[])[]> {
+  ): Promise<{ readonly taken: number; readonly applied: readonly (readonly ChangedRow[])[] }> {
     const changes: Change[] = []
-    const before = await this.#entriesOf(indexes, updates)
+    const before = await this.#firstEntries(indexes, all)
+    const updates = all.slice(0, before.length)
+    const cursor = cursorAfter(updates.length) // [rows-with-cursor]
     return this.#use(async (table) => {
       const after = indexes.map((index) => ({ ...index, cursor }))
       const reordered = new Set<number>()
       const applied = after.map((index, i) => {
         const its: ChangedRow[] = []
         for (const [u, [name, made]] of updates.entries()) {
-          const [old, known] = [before[i * updates.length + u], its.length]
+          const [old, known] = [before[u]![i], its.length]
           const next = made && keeping(old, made[i]!)
           this.#replace(index, name, old, next, changes, its)
           const isRemade = old && next && (isByCode || old.shape !== next.shape || old.maker !== next.maker)
@@ -200,26 +211,32 @@ export class IndexTable {
           { verified: index.verified },
           !reordered.has(i) && { orders: index.orders },
         )
-      return applied
+      return { taken: updates.length, applied }
     })
   }
 
   /** Whether {@link apply} would change anything. */
   async differs(indexes: readonly StoredIndex[], updates: readonly ActorUpdate[]): Promise<boolean> {
-    const before = await this.#entriesOf(indexes, updates)
-    return before.some((old, at) => {
-      const made = updates[at % updates.length]![1]?.[Math.floor(at / updates.length)]
-      return !isAlike(old, made && keeping(old, made))
-    })
+    for (let at = 0; at < updates.length; )
+      for (const before of await this.#firstEntries(indexes, updates.slice(at))) {
+        const [, made] = updates[at++]!
+        if (before.some((old, i) => !isAlike(old, made && keeping(old, made[i]!)))) return true
+      }
+    return false
   }
 
-  /** The encoded entries of these actors, as far as they have any. */
+  /** The encoded entries of the first of these actors, as far as they have any. */
   async entries(index: StoredIndex, names: readonly string[]): Promise<readonly (Uint8Array | undefined)[]> {
-    const found = await this.#entriesOf(
+    const found = await this.#firstEntries(
       [index],
       names.map((name) => [name, undefined]),
     )
-    return found.map((made) => made?.entries)
+    return found.map(([made]) => made?.entries)
+  }
+
+  async withoutEntries({ n }: StoredIndex, names: readonly string[]): Promise<readonly string[]> {
+    const headers = await this.#headers(names.map((name) => headerKey(n, name)))
+    return names.filter((_, at) => headers[at]?.entries === undefined)
   }
 
   /** `costMs`: about how long the table has worked for it. */
@@ -269,7 +286,7 @@ export class IndexTable {
     const start = `${n} a`
     const rows = await this.#use((table) => table.range(start + after + END, `${n} b`, limit))
     return rows.map(([key, bytes]) => {
-      const { maker } = madeOf(bytes)
+      const { maker } = headerOf(bytes)
       return [key.slice(start.length), maker === FAILED ? undefined : maker]
     })
   }
@@ -352,10 +369,25 @@ export class IndexTable {
     return { rows: prefixes.map((prefix, at) => shown([prefix, counts[at]!])), next: undefined }
   }
 
-  async #entriesOf(indexes: readonly StoredIndex[], updates: readonly ActorUpdate[]) {
-    const keys = indexes.flatMap(({ n }) => updates.map(([name]) => `${n} a${name}`))
+  async #headers(keys: readonly string[]): Promise<readonly (Header | undefined)[]> {
     const found = keys.length === 0 ? [] : await this.#use((table) => table.get(keys))
-    return found.map((bytes) => bytes && madeOf(bytes))
+    return found.map((bytes) => bytes && headerOf(bytes))
+  }
+
+  /** What the first actors have in each index now [write-has-few-bytes]. */
+  async #firstEntries(indexes: readonly StoredIndex[], updates: readonly ActorUpdate[]) {
+    const all = await this.#headers(updates.flatMap(([name]) => indexes.map(({ n }) => headerKey(n, name))))
+    const found: (readonly (Made | undefined)[])[] = []
+    let bytes = 0
+    for (const [u, update] of updates.entries()) {
+      const headers = all.slice(u * indexes.length, (u + 1) * indexes.length)
+      bytes += headers.reduce((sum, header) => sum + (header?.bytes ?? 0), bytesIn(update))
+      if (bytes > WRITE_BYTES && u > 0) break
+      const whole = (header: Header | undefined, i: number) =>
+        hasPieces(header) ? this.#use((table) => readWhole(table, indexes[i]!.n, update[0], header)) : header
+      found.push(headers.some(hasPieces) ? await Promise.all(headers.map(whole)) : headers)
+    }
+    return found
   }
 
   #replace(
@@ -368,7 +400,7 @@ export class IndexTable {
   ): void {
     const { n } = index
     if (isAlike(before, after)) return
-    changes.push(after ? [`${n} a${name}`, bytesOf(after)] : [`${n} a${name}`])
+    changes.push(...changesFor(n, name, before, after))
     if (after?.why !== undefined) changes.push([`${n} x${name}`, encode(after.why)])
     else if (before?.why !== undefined) changes.push([`${n} x${name}`])
     tally(index, before, -1)
@@ -386,6 +418,7 @@ export class IndexTable {
       const [bytes, was] = [encode([name, ...entry]), old.get(row)]
       const isOld = was !== undefined && isSame(bytes, encode([name, ...was]))
       old.delete(row)
+      index.largestRow = Math.max(index.largestRow ?? 0, row.length + bytes.length)
       if (!isOld) changes.push([`${n} r${row}`, bytes])
       if (!isOld || turnsUnique) applied.push([row, entry[0], was ? 0 : 1])
     }
@@ -440,20 +473,6 @@ const isSameKey = (a: IndexKey, b: IndexKey): boolean =>
 const isSameEntry = (a: Entry, b: Entry): boolean => isSameKey(a[0], b[0]) && isSameValue(a[1], b[1])
 
 const shown = ([prefix, count]: Counted): PrefixCount => ({ prefix: partsIn(prefix), count })
-
-type MadeLine = readonly [
-  maker: string,
-  shape: number,
-  entries: Uint8Array | undefined,
-  why: string | undefined,
-]
-
-const bytesOf = ({ maker, shape, entries, why }: Made): Uint8Array => encode([maker, shape, entries, why])
-
-function madeOf(bytes: Uint8Array): Made {
-  const [maker, shape, entries, why] = decode(bytes) as MadeLine
-  return { maker, shape, entries, why }
-}
 
 const isAlike = (a: Made | undefined, b: Made | undefined): boolean =>
   a?.maker === b?.maker && a?.shape === b?.shape && a?.why === b?.why && isSame(a?.entries, b?.entries)

@@ -14,20 +14,23 @@ import type { IndexInfo } from '../type/indexes.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Arbiter } from './arbiter.ts'
 import { ChangeFeed } from './change-feed.ts'
+import type { Cursor } from './cursor.ts'
 import { type Content, decodeState, type Latest } from './feed-service.ts'
 import { isLive, rankedHosts } from './index-hosts.ts'
 import {
   type ActorUpdate,
   actorsIn,
+  bytesIn,
   FAILED,
   failedIn,
   type IndexTable,
-  type Made,
   UNKNOWN,
+  WRITE_BYTES,
 } from './index-table.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
 import type { RangeWaiters } from './range-waiters.ts'
 import { rowsOf } from './rows.ts'
+import type { Made } from './stored-entries.ts'
 import { type Verified, Verifier } from './verifier.ts'
 
 /** The least time between two passes that no query asks for, with and without watches. Longer batches cost less. */
@@ -266,8 +269,12 @@ export class Indexer {
     try {
       for await (const { items, cursor } of this.#feed.pass({ want: this.#wanted, flush })) {
         if (isFilling) await mesh.background.spend('backfill', items.length)
-        await this.#apply(await this.#updatesOf(this.#replicas, items), cursor)
-        for (const { actor } of items) this.#overtaken?.add(nameOfActor(actor))
+        let done = 0
+        do {
+          const updates = await this.#updatesOf(this.#replicas, items.slice(done))
+          done += updates.length
+          await this.#apply(updates, done === items.length ? cursor : undefined)
+        } while (done < items.length)
         changes += items.length
       }
     } catch (error) {
@@ -280,23 +287,25 @@ export class Indexer {
     return changes
   }
 
+  /** For the first items, because small states can have large rows [write-has-few-bytes]. */
   async #updatesOf(
     replicas: readonly IndexReplica[],
     items: readonly { actor: ActorKey; latest: Latest }[],
   ): Promise<readonly ActorUpdate[]> {
     const updates: (readonly [string, Made[] | undefined])[] = []
-    for (const {
-      actor,
-      latest: [, , content],
-    } of items)
-      updates.push([nameOfActor(actor), content && (await this.#madeOf(replicas, actor, content))])
+    for (let bytes = 0; updates.length < items.length && bytes < WRITE_BYTES; ) {
+      const { actor, latest } = items[updates.length]!
+      updates.push([nameOfActor(actor), latest[2] && (await this.#madeOf(replicas, actor, latest[2]))])
+      bytes += bytesIn(updates.at(-1)!)
+    }
     for (const [i, replica] of replicas.entries()) {
       const failed = updates.filter(([, made]) => made?.[i]?.maker === FAILED)
-      const kept = await this.#keptElsewhere(
+      const { kept, firstLeft } = await this.#keptElsewhere(
         replica,
         failed.map(([name]) => name),
       )
       for (const [name, made] of failed) made![i] = { ...made![i]!, entries: kept.get(name) }
+      if (firstLeft !== undefined) updates.length = updates.findIndex(([name]) => name === firstLeft)
     }
     return updates
   }
@@ -322,16 +331,18 @@ export class Indexer {
     })
   }
 
-  /** [unfit-keeps-rows]. A replica that is new has never seen the rows of such an actor, but another one may have. */
+  /**
+   * [unfit-keeps-rows]. A replica that is new has never seen the rows of such an actor, but another one may have.
+   * `firstLeft`: the name from which an answer has had no room. That is never the first.
+   */
   async #keptElsewhere(
     { info, stored }: IndexReplica,
     failed: readonly string[],
-  ): Promise<ReadonlyMap<string, Uint8Array>> {
+  ): Promise<{ readonly kept: ReadonlyMap<string, Uint8Array>; readonly firstLeft?: string | undefined }> {
     const { table, mesh, requests, type } = this.#init
     const found = new Map<string, Uint8Array>()
-    const own = await table.entries(stored, failed)
-    const names = failed.filter((_, n) => own[n] === undefined)
-    if (names.length === 0) return found
+    const names = await table.withoutEntries(stored, failed)
+    if (names.length === 0) return { kept: found }
     const others = rankedHosts(mesh.registry!, type.name, info.name).filter(
       (host) => host.peer !== mesh.self && isLive(mesh.registry!, host),
     )
@@ -341,19 +352,31 @@ export class Indexer {
     )
     for (const answer of answers)
       for (const [n, entries] of answer?.kept?.entries() ?? []) if (entries) found.set(names[n]!, entries)
-    return found
+    const answered = Math.min(...answers.map((answer) => answer?.kept?.length || names.length))
+    return { kept: found, firstLeft: names[answered] }
   }
 
-  async #apply(
-    updates: readonly ActorUpdate[],
-    cursor = this.#feed.cursor!,
-    isByCode = false,
-  ): Promise<void> {
+  /** `cursor`: that after all of them. Until then the present one is stored, so a crash brings them again [rows-with-cursor]. */
+  async #apply(updates: readonly ActorUpdate[], cursor?: Cursor, isByCode = false): Promise<void> {
+    let done = 0
+    do done += await this.#applyFirst(updates.slice(done), cursor, isByCode)
+    while (done < updates.length)
+  }
+
+  /** Resolves with the number of those that it has written. */
+  async #applyFirst(
+    all: readonly ActorUpdate[],
+    last: Cursor | undefined,
+    isByCode: boolean,
+  ): Promise<number> {
     const { table, clock, logger } = this.#init
     const stored = this.#replicas.map((replica) => replica.stored)
     const failed = stored.map(failedIn)
     this.#check()
-    const applied = await table.apply(stored, updates, cursor, isByCode)
+    const cursorAfter = (taken: number): Cursor => (taken === all.length && last) || this.#feed.cursor!
+    const { taken, applied } = await table.apply(stored, all, cursorAfter, isByCode)
+    const updates = all.slice(0, taken)
+    for (const [name] of updates) this.#overtaken?.add(name)
     this.#savedAt = clock.now()
     if (this.#replicas.some((each) => each.stored.doubled || each.reported)) this.#init.doubled()
     for (const [i, { waiters, info }] of this.#replicas.entries()) {
@@ -368,6 +391,7 @@ export class Indexer {
     }
     for (const replica of this.#replicas)
       if (replica.failure || failedIn(replica.stored) > 0) await this.#findFailure(replica)
+    return taken
   }
 
   async #findFailure(replica: IndexReplica): Promise<void> {
@@ -382,29 +406,27 @@ export class Indexer {
     const { table, type } = this.#init
     const [replicas, want, overtaken] = [this.#replicas, this.#wanted, new Set<string>()]
     const actors = names.map((name) => actorKey(type.name, name))
-    const updates: ActorUpdate[] = []
+    const stored = replicas.map((replica) => replica.stored)
+    const replace = async (updates: readonly ActorUpdate[]): Promise<void> => {
+      await this.#pass()
+      if (replicas !== this.#replicas) throw new Error('has got another index meanwhile')
+      await this.#apply(
+        updates.filter(([name]) => !overtaken.has(name)),
+        undefined,
+        true,
+      )
+    }
+    let read = 0
     this.#overtaken = overtaken
     try {
       for await (const found of this.#feed.latest(actors, { want, isBackground: this.isServing })) {
-        const items = found.map((latest, n) => ({ actor: actors[updates.length + n]!, latest: latest! }))
-        updates.push(...(await this.#updatesOf(replicas, items)))
+        const items = found.map((latest) => ({ actor: actors[read++]!, latest: latest! }))
+        while (items.length > 0) {
+          const updates = await this.#updatesOf(replicas, items)
+          items.splice(0, updates.length)
+          if (await table.differs(stored, updates)) await this.#inTurn(() => replace(updates))
+        }
       }
-      if (
-        !(await table.differs(
-          replicas.map(({ stored }) => stored),
-          updates,
-        ))
-      )
-        return
-      await this.#inTurn(async () => {
-        await this.#pass()
-        if (replicas !== this.#replicas) throw new Error('has got another index meanwhile')
-        await this.#apply(
-          updates.filter(([name]) => !overtaken.has(name)),
-          undefined,
-          true,
-        )
-      })
     } finally {
       this.#overtaken = undefined
     }

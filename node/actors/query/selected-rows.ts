@@ -53,10 +53,26 @@ export async function selectedRows(
       .map(([rest, bytes]) => ({ position: [rest, prefix], bytes }))
   }
   while (unread.length > 0) {
-    const all = best.concat(...(await Promise.all(unread.splice(0, RANGES_AT_ONCE).map(readOn))))
+    const all = best.concat(...(await Promise.all(takeStep(unread, limit).map(readOn))))
     best = (prefixes.length > 1 ? sorted(all, reverse) : all).slice(0, limit)
   }
   return best
+}
+
+/** The reads that are made together. They bring little more than two pages, because rows may be large. */
+function takeStep(unread: Unread[], limit: number): readonly Unread[] {
+  let rows = 0
+  const end = unread.findIndex(({ size }, at) => {
+    rows += size
+    return at === RANGES_AT_ONCE || rows > 2 * limit + BATCH_ROWS
+  })
+  return unread.splice(0, end < 0 ? unread.length : end)
+}
+
+/** About how many rows a query has in memory at a time. */
+export function rowsAtOnce({ kind, prefixes, limit }: Selection): number {
+  if (kind !== 'page') return BATCH_ROWS * Math.min(prefixes.length, RANGES_AT_ONCE)
+  return prefixes.length > 1 ? 3 * limit + BATCH_ROWS : limit
 }
 
 const sorted = (rows: readonly SelectedRow[], reverse: boolean): readonly SelectedRow[] =>

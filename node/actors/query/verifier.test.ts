@@ -48,3 +48,35 @@ test.each(['no other', 'another'])(
     expect(rows.map(({ key }) => key)).toEqual(['ADA'])
   },
 )
+
+test.each(['changes', 'breaks'])(
+  '[write-has-few-bytes]: a new replica gets all large rows of a release that %s them',
+  async (how) => {
+    const withRows = (rows: () => number) =>
+      class Note extends Actor {
+        static indexes = {
+          words: index(() =>
+            Array.from({ length: rows() }, (_, key) => ({ key, value: 'x'.repeat(10_000) })),
+          ),
+        }
+        override state = { isWritten: false }
+        write() {
+          this.state.isWritten = true
+        }
+      }
+    let rows = 6
+    const Note = withRows(() => rows)
+    const mesh = runtimeMesh()
+    const { runtime } = await mesh.add('a', [Note])
+    await mesh.await(Promise.all(Array.from({ length: 15 }, (_, n) => runtime.ref(Note, `${n}`).write())))
+    expect(await mesh.await(runtime.index(Note, 'words').count())).toBe(15 * 6)
+    rows = how === 'changes' ? 7 : 1000
+    const table = new MemoryTable()
+    await mesh.add('b', [Note], { rows: table })
+    if (mesh.hostOf('Note/0') !== 'b') await mesh.await(mesh.move('Note/0', 'b'))
+    await mesh.clock.run(20_000)
+    const expected = 15 * (how === 'changes' ? 7 : 6) // [unfit-keeps-rows]
+    expect(await table.count('1 r', '1 s')).toBe(expected)
+    expect(await mesh.await(runtime.index(Note, 'words').count())).toBe(expected)
+  },
+)

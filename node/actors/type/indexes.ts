@@ -1,7 +1,7 @@
 // The indexes that a class declares, and the entries that they make of a state.
 
 import { inspect, types } from 'node:util'
-import { checkUser } from '../../../checkpoint/records/codec.ts'
+import { checkUser, encode } from '../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
@@ -12,8 +12,8 @@ import { partsOf, sortable } from './index-keys.ts'
 
 /** A change makes them all again in one step, which takes some milliseconds. */
 const MOST_ENTRIES = 10_000
-/** They travel in one frame. */
-const ENTRIES_BYTES = 16 * 1024 * 1024
+/** Of an actor in one index, and in all together. They are made, sent and written at once, which takes many times as much. */
+const [ENTRIES_BYTES, ALL_ENTRIES_BYTES] = [2 * 1024 * 1024, 6 * 1024 * 1024]
 /** So that the largest page fits into a frame. */
 const VALUE_BYTES = 16 * 1024
 
@@ -23,10 +23,13 @@ export interface IndexInfo extends Pick<Index, 'of' | 'isUnique'> {
   readonly title: string
   /** What the class declares of it, as in `2` or `2 unique`. Its function may change without that. */
   readonly definition: string
+  /** The limit for the entries of one actor. */
+  readonly mostBytes: number
 }
 
 /** Throws BadInputError. */
 export function indexesOf(type: string, { indexes = {} }: ActorClass): readonly IndexInfo[] {
+  const mostBytes = Math.min(ENTRIES_BYTES, Math.floor(ALL_ENTRIES_BYTES / Object.keys(indexes).length))
   return Object.entries(indexes).map(([name, declared]) => {
     const title = `${type}.indexes.${name}`
     if (typeof declared?.of !== 'function' || !/^[A-Za-z][\w-]{0,99}$/.test(name))
@@ -40,7 +43,7 @@ export function indexesOf(type: string, { indexes = {} }: ActorClass): readonly 
       throw new BadInputError(
         `the version of ${title} is ${version}, but must be a whole number of at least 0`,
       )
-    return { name, title, of, isUnique, definition: isUnique ? `${version} unique` : `${version}` }
+    return { name, title, of, isUnique, mostBytes, definition: isUnique ? `${version} unique` : `${version}` }
   })
 }
 
@@ -54,9 +57,14 @@ export const rankOf = (definition: string): number =>
 export type Entries = ReadonlyMap<string, readonly [key: IndexKey, value: unknown]>
 
 /** Runs the app's function. The entries share nothing with the state. Throws BadInputError. */
-export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, name: string): Entries {
+export function entriesOf(
+  { of, title, isUnique, mostBytes }: IndexInfo,
+  state: object,
+  name: string,
+): Entries {
   const entries = new Map<string, readonly [IndexKey, unknown]>()
   let bytes = 0
+  const nameBytes = Buffer.byteLength(name) // Each row has the name.
   try {
     for (const entry of listOf(of(state as never, name), isUnique)) {
       if (!entry) continue
@@ -65,13 +73,13 @@ export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, nam
       checkNames(entry, { key: true, value: true }, 'its entry')
       const [key, value] = [copyOfKey(entry.key), snapshot(entry.value)]
       if (isUnique && partsOf(key).some(isEmpty)) continue
-      const valueBytes = value === undefined ? 0 : checkUser(value, 'value')
+      const valueBytes = bytesOf(value)
       if (valueBytes > VALUE_BYTES)
         throw new Error(`its value has more than ${VALUE_BYTES} bytes. Keep only what a list shows`)
       const text = sortable(key, 'its key')
       if (entries.set(text, [key, value]).size > MOST_ENTRIES) throw tooMany(`${MOST_ENTRIES} entries`)
-      bytes += text.length + valueBytes
-      if (bytes > ENTRIES_BYTES) throw tooMany(`${ENTRIES_BYTES} bytes`)
+      bytes += Buffer.byteLength(text) + nameBytes + valueBytes
+      if (bytes > mostBytes) throw tooMany(`${mostBytes} bytes`, SMALLER_VALUES)
     }
   } catch (cause) {
     throw new BadInputError(`${title} failed for ${JSON.stringify(name)}: ${reasonOf(cause)}`, { cause })
@@ -82,9 +90,20 @@ export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, nam
 const copyOfKey = (key: IndexKey): IndexKey =>
   Array.isArray(key) ? Array.from(key, snapshot) : snapshot(key)
 
-const tooMany = (limit: string): Error =>
+/** The estimate of `checkUser` leaves out the names of properties, which a user may choose. */
+function bytesOf(value: unknown): number {
+  if (value === undefined) return 0
+  if (typeof value === 'string') return Buffer.byteLength(value)
+  const estimate = checkUser(value, 'value')
+  return typeof value === 'object' && estimate <= VALUE_BYTES ? encode(value).length : estimate
+}
+
+const SMALLER_VALUES =
+  'Each row has its own copy of its value, so leave large ones out, and read pages with { states: true }. Or else make'
+
+const tooMany = (limit: string, advice = 'Make'): Error =>
   new Error(
-    `it returned more than ${limit}. Make each item an actor of its own. For pairs, such as a user and an article, write "class Favourite extends Relation {}": see docs/guide/relations.md`,
+    `it returned more than ${limit}. ${advice} each item an actor of its own. For pairs, such as a user and an article, write "class Favourite extends Relation {}": see docs/guide/relations.md`,
   )
 
 /** Like NULL in SQL, it equals nothing. So any number of a team's members can be without a nickname. */
