@@ -99,7 +99,7 @@ class Bank extends AppRun {
   }
 
   restore(at: number, type = 'Purse', name?: string): Promise<RestoredActors> {
-    return this.mesh.await(this.#runtime.backups.restoreActors(type, { at, name }))
+    return this.mesh.await(this.#runtime.backups.restoreActors(type, { at, ...(name && { name }) }))
   }
 
   /** Kills the restoring peer after its first write. */

@@ -12,7 +12,7 @@ export interface ActorQuery {
   /** Only actors of this class, or of the type with this name. */
   readonly type?: ActorClass | string | undefined
   /** Only actors whose name begins with this text. Needs `type`. */
-  readonly prefix?: string | undefined
+  readonly prefix?: string
   /** The `next` of the page before. Any peer takes it, at any later time. */
   readonly after?: string | undefined
   /** The most actors on the page, from 1 to 1,000. Default 100. */

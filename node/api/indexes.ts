@@ -106,18 +106,18 @@ type BoundOf<Part> = Part extends string
       : Extract<Part, Date>
 
 interface Bounds<Bound> {
-  readonly gt?: Bound | undefined
-  readonly gte?: Bound | undefined
-  readonly lt?: Bound | undefined
-  readonly lte?: Bound | undefined
+  readonly gt?: Bound
+  readonly gte?: Bound
+  readonly lt?: Bound
+  readonly lte?: Bound
 }
 
 /** One prefix, or several. Only the empty one may be left out. */
 type Under<Prefix> =
-  | ((readonly [] extends Prefix ? { readonly prefix?: Prefix | undefined } : { readonly prefix: Prefix }) & {
-      readonly prefixes?: undefined
+  | ((readonly [] extends Prefix ? { readonly prefix?: Prefix } : { readonly prefix: Prefix }) & {
+      readonly prefixes?: never
     })
-  | { readonly prefixes: readonly Prefix[]; readonly prefix?: undefined }
+  | { readonly prefixes: readonly Prefix[]; readonly prefix?: never }
 
 /** One member for each length of the prefix, with the bounds that fit the parts after it. */
 type BoundedRange<Rest extends readonly unknown[], Prefix extends readonly unknown[]> =
@@ -134,6 +134,8 @@ type BoundedRange<Rest extends readonly unknown[], Prefix extends readonly unkno
  *
  * A bound is compared with the part after the prefix, or as a list with several. It matches only parts of its own type: no
  * number is below a date. Bounds of different types are BAD_INPUT.
+ *
+ * Leave out what should not restrict the rows. A prefix or bound that is `undefined` or `null` is BAD_INPUT.
  */
 export type IndexRange<Key = IndexKey> = IndexKey extends Key
   ? Under<readonly KeyPart[]> & Bounds<IndexKey>

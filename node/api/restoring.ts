@@ -6,12 +6,12 @@ import type { ArchiveAddress } from './archive.ts'
 export interface RestoreActorsOptions {
   /** A Date, or wall-clock milliseconds. With a `source` it may be left out, and is then the newest moment of that. */
   readonly at?: Date | number | undefined
-  readonly name?: string | undefined
-  readonly prefix?: string | undefined
-  readonly gt?: string | undefined
-  readonly gte?: string | undefined
-  readonly lt?: string | undefined
-  readonly lte?: string | undefined
+  readonly name?: string
+  readonly prefix?: string
+  readonly gt?: string
+  readonly gte?: string
+  readonly lt?: string
+  readonly lte?: string
   /** A backup file, or the address of any archive. Default: the disks of the peers, and then the archive of this mesh. */
   readonly source?: string | ArchiveAddress | undefined
   /** Deletes the actors that were created after that time. Default: they stay as they are. */

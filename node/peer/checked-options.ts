@@ -5,7 +5,7 @@ import { inspect } from 'node:util'
 import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
 import { BadInputError } from '../api/errors.ts'
 import type { NodeOptions, NodeSettings } from '../api/node.ts'
-import { checkNames } from '../api/option-names.ts'
+import { checkDefined, checkNames } from '../api/option-names.ts'
 import { MIN_MEMORY_BYTES } from '../limits/memory-budget.ts'
 
 type Rule = readonly [isRight: (value: unknown) => boolean, wanted: string]
@@ -79,7 +79,7 @@ export const withoutNodeOptions = (options: object): object =>
 /** Options whose values no message may contain, because messages end up in logs. */
 const SECRETS: ReadonlySet<string> = new Set(['invite', 'secret', 'encryption', 'services', 'archive'])
 
-/** Throws BadInputError. An undefined option counts as missing. */
+/** Throws BadInputError. An undefined option counts as missing, unless it restricts access. */
 export function checkOptions(options: NodeOptions): void {
   if (!isObject(options))
     throw wrong(
@@ -88,6 +88,7 @@ export function checkOptions(options: NodeOptions): void {
       'options, such as { dataDir, actors }',
     )
   checkNames(options, RULES, 'options')
+  checkDefined(options, ['allow', 'deny'], 'options', 'to exclude no address by it')
   for (const [name, [isRight, wanted]] of Object.entries(RULES)) {
     const value = options[name as keyof NodeOptions]
     if (value === undefined || isRight(value)) continue

@@ -29,7 +29,7 @@ import {
   NotFoundError,
   TakenError,
 } from '../../api/errors.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkDefined, checkNames } from '../../api/option-names.ts'
 import type {
   RestoreActorsOptions,
   RestoredActors,
@@ -94,6 +94,12 @@ export async function restoreActors(
   const { mesh, cipher } = parts
   checkHost(mesh, 'restoring actors')
   checkNames(options, OPTIONS, 'options')
+  checkDefined(
+    options,
+    ['name', 'prefix', 'gt', 'gte', 'lt', 'lte'],
+    'options',
+    'to restore the actors without that restriction',
+  )
   if (type === KV_TYPE)
     throw new BadInputError(
       'the key-value store cannot go back, because its versions never repeat. Restore the mesh into another directory, and copy the keys from there',

@@ -15,7 +15,7 @@ import type {
   KeyPart,
   QueryOptions,
 } from '../../api/indexes.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkDefined, checkNames } from '../../api/option-names.ts'
 import type { Watch } from '../../api/watch.ts'
 import {
   MOST_PREFIXES,
@@ -36,6 +36,7 @@ const DEFAULT_ROWS = 100
 /** More than a key and a name take. */
 const AFTER_CHARACTERS = 8192
 const RANGE = { prefix: true, prefixes: true, gt: true, gte: true, lt: true, lte: true }
+export const RANGE_NAMES = Object.keys(RANGE)
 const QUERY = { ...RANGE, reverse: true, limit: true, after: true }
 
 export interface IndexName {
@@ -139,12 +140,21 @@ function firstAmong(
 
 type Range = Pick<Selection, 'prefixes' | 'from' | 'to' | 'types'>
 
-function rangeOf(range: IndexRange, known: object): Range {
-  if (typeof range !== 'object' || range === null || Array.isArray(range))
-    throw new BadInputError("a query is an object, such as { prefix: ['ada'] }")
-  checkNames(range, known, 'query')
+/** For the range of a gateway's list, which `where` names. Throws BadInputError. */
+export const checkRange = (range: IndexRange, where: string): void =>
+  void rangeOf(range, { ...RANGE, reverse: true }, where)
+
+function rangeOf(range: IndexRange, known: object, where = 'query'): Range {
+  // A promise that nobody has awaited has no bounds, so it would stand for all rows.
+  if (Object.prototype.toString.call(range) !== '[object Object]')
+    throw new BadInputError("a query is a plain object, such as { prefix: ['ada'] }")
+  checkNames(range, known, where)
+  checkDefined(range, RANGE_NAMES, where, 'to get the rows without that restriction')
   const { gt, gte, lt, lte } = range
-  const bound = (key: unknown): string => sortable(key, 'a bound')
+  const bound = (key: unknown): string => {
+    if (partsOf(key).length > 0) return sortable(key, 'a bound')
+    throw new BadInputError(`a bound of ${where} is an empty list, which bounds nothing. Give it a value`)
+  }
   let [from, to] = ['', BEYOND]
   if (gte !== undefined) from = bound(gte)
   if (gt !== undefined) from = later(from, bound(gt) + BEYOND)

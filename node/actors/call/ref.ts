@@ -7,7 +7,7 @@ import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryOptions, RewindOptions } from '../../api/history.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkDefined, checkNames } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Presence, PresenceIdentity, Watch } from '../../api/watch.ts'
 
@@ -96,6 +96,7 @@ const CALL_OPTIONS: Readonly<Record<keyof CallOptions, true>> = {
 /** Finds options that would otherwise be ignored, or fail with an unclear error. Throws BadInputError. */
 export function checkedOptions(options: CallOptions = {}): CallOptions {
   checkNames(options, CALL_OPTIONS, 'options')
+  checkDefined(options, ['keyOwner'], 'options', 'for keys that all callers share')
   const { signal, onCost } = options
   if (onCost !== undefined && typeof onCost !== 'function') throw new BadInputError('onCost is no function')
   if (signal !== undefined && typeof signal?.addEventListener !== 'function')

@@ -6,7 +6,7 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import { Actor } from '../../api/actor.ts'
 import { ActorDiedError, BadInputError, CallCancelledError, NotFoundError } from '../../api/errors.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkDefined, checkNames } from '../../api/option-names.ts'
 import { running } from '../../api/running-call.ts'
 import type { TransactionOptions, TransactionWork } from '../../api/transactions.ts'
 import { checkHost } from '../../driver/rights.ts'
@@ -46,6 +46,7 @@ export type Committer = (commit: Commit) => Promise<Failure | undefined>
 /** Throws BadInputError. */
 export function checkTransaction(work: unknown, options: TransactionOptions): void {
   checkNames(options, { timeoutMs: true, signal: true, idempotencyKey: true, keyOwner: true }, 'options')
+  checkDefined(options, ['keyOwner'], 'options', 'for keys that all callers share')
   if (typeof work !== 'function') throw new BadInputError('write node.transaction(async () => { … })')
   checkedOptions(options)
 }

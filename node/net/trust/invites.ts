@@ -9,7 +9,7 @@ import {
   type InviteStatus,
   MAX_INVITE_USES,
 } from '../../api/membership.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkDefined, checkNames } from '../../api/option-names.ts'
 import { isHost } from '../../driver/rights.ts'
 import { encodeInvite, idOfInvite } from '../transport/invite.ts'
 import { createSecret, SigningKey } from '../transport/secret.ts'
@@ -23,6 +23,12 @@ const MAX_DURATION_MS = 10 * 365 * 24 * 3600_000
 export async function makeInvite(parts: TrustParts, options: InviteOptions = {}): Promise<string> {
   const { driver, network, authorizer } = parts
   checkNames(options, DEFAULT_INVITE, 'options')
+  checkDefined(
+    options,
+    Object.keys(DEFAULT_INVITE),
+    'options',
+    'for the default, which admits one host within a day',
+  )
   const {
     role = DEFAULT_INVITE.role,
     uses = DEFAULT_INVITE.uses,

@@ -256,6 +256,24 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
   })
 })
 
+test('[undefined-opens-nothing]: no option falls back to a wider default, also in an attached process', async () => {
+  const holder = await start()
+  const lacking = undefined as never
+  for (const node of [holder, await start({ dataDir: holder.dataDir })])
+    for (const deed of [
+      () => node.invite({ role: lacking }),
+      () => node.invite({ expiresInMs: lacking }),
+      () => node.actors({ type: Counter, prefix: lacking }),
+      () => node.restoreActors(Counter, { at: Date.now(), name: lacking }),
+      () => node.index('Counter', 'any').count({ prefix: lacking }),
+      () => node.call('Counter', 'c', 'increment', [], { keyOwner: lacking }),
+      () => node.transaction(async () => {}, { keyOwner: lacking }),
+      () => start({ allow: lacking }),
+      () => start({ deny: lacking }),
+    ])
+      await expect(deed(), String(deed)).rejects.toThrow('is undefined. Give it a value')
+})
+
 test('a host that was misled passes on nothing that its author may not write', async () => {
   const nodes = await meshWith('host', 'host')
   const [node, carrier] = nodes.filter((each) => !each.status().isHead) as [MeshNode, MeshNode]

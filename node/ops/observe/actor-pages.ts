@@ -5,7 +5,7 @@ import { actorKey } from '../../../mesh/ids.ts'
 import type { Runtime } from '../../actors/runtime.ts'
 import { type ActorPage, type ActorQuery, DEFAULT_PAGE, LARGEST_PAGE } from '../../api/actor-list.ts'
 import { BadInputError } from '../../api/errors.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkDefined, checkNames } from '../../api/option-names.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { actorStatus } from './node-status.ts'
 import { placedAsFound } from './placed-actor.ts'
@@ -22,6 +22,7 @@ export async function actorPage(driver: MeshDriver, runtime: Runtime, query: Act
   if (typeof query !== 'object' || query === null)
     throw new BadInputError(`actors() got ${inspect(query)}. Give options, as in actors({ type: 'Cart' })`)
   checkNames(query, OPTIONS, 'options')
+  checkDefined(query, ['prefix'], 'options', 'to list all names')
   const { prefix = '', after, limit = DEFAULT_PAGE } = query
   const type = query.type === undefined ? undefined : runtime.typeName(query.type)
   if (!Number.isInteger(limit) || limit < 1 || limit > LARGEST_PAGE)

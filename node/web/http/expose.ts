@@ -125,18 +125,46 @@ export type ListRange<Key = IndexKey> = IndexRange<Key> &
 
 type Chosen<Key> = ListRange<Key> | false | null | undefined
 
+type Choice<Key> = Chosen<Key> | Promise<Chosen<Key>>
+
+/** The fields that no range has, or that may be undefined. By default, TypeScript lets a function return both. */
+type Flawed<Range> = Range extends object
+  ? {
+      [Name in keyof Range]-?: Name extends keyof ListRange
+        ? Range extends Record<Name, infer Value>
+          ? undefined extends (0 extends 1 & Value ? never : Value)
+            ? Exclude<Name, 'reverse'>
+            : never
+          : never
+        : Name
+    }[keyof Range]
+  : never
+
+type Sound<Range> = 0 extends 1 & Range
+  ? unknown
+  : [Flawed<Range>] extends [never]
+    ? unknown
+    : { readonly 'this field of the range is unknown, or may be undefined': Flawed<Range> }
+
 type Outputs<Args extends readonly StandardSchemaV1[]> = {
   -readonly [At in keyof Args]: StandardSchemaV1.InferOutput<Args[At]>
 }
 
-export interface ExposeIndexOptions<User, Args extends readonly StandardSchemaV1[], Key> {
+export interface ExposeIndexOptions<
+  User,
+  Args extends readonly StandardSchemaV1[],
+  Key,
+  Result = Choice<Key>,
+> {
   /** A Standard Schema for each argument of the client. Default: it has none. */
   readonly args?: Args
   /** Chooses the rows, or refuses with `false`. It runs whenever an `allow` would. A watch begins anew if its range has changed. */
-  readonly range: (user: User, ...args: Outputs<Args>) => Chosen<Key> | Promise<Chosen<Key>>
+  readonly range: (user: User, ...args: Outputs<Args>) => Result
   /** The most rows of a page, from 1 to 1,000. Default 100. */
   readonly maxLimit?: number
 }
+
+type KeyOf<Index extends Indexes[string]> = NonNullable<Index['row']>['key']
 
 /** An index with the ranges that clients get. */
 export interface ExposedList<Api = ListApi>
@@ -159,10 +187,11 @@ export type ExposeIndex<User = GatewayUser> = <
   Declared extends Indexes,
   Name extends keyof Declared & string,
   const Args extends readonly StandardSchemaV1[] = [],
+  Result extends Choice<KeyOf<Declared[Name]>> = Choice<KeyOf<Declared[Name]>>,
 >(
   type: { readonly indexes: Declared },
   index: Name,
-  options: ExposeIndexOptions<User, Args, NonNullable<Declared[Name]['row']>['key']>,
+  options: ExposeIndexOptions<User, Args, KeyOf<Declared[Name]>, Result> & NoInfer<Sound<Awaited<Result>>>,
 ) => NoInfer<ExposedList<{ readonly args: Inputs<Args>; readonly row: NonNullable<Declared[Name]['row']> }>>
 
 export const exposeIndex: ExposeIndex = (type, index, options) => ({ ...options, type, index }) as never

@@ -12,6 +12,7 @@ import type { CallOptions } from '../../api/call-options.ts'
 import { BadInputError, NotFoundError, TooLargeError } from '../../api/errors.ts'
 import type { IndexQuery } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
+import { checkDefined, checkNames } from '../../api/option-names.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import type { Watch } from '../../api/watch.ts'
 import { ANSWER_BYTES, type Budget, BYTES_OF } from './budget.ts'
@@ -139,6 +140,7 @@ export class Guard {
     if (expiresAt <= Date.now()) throw expired()
     if (typeof user.id !== 'string' || user.id === '')
       throw new BadInputError("the gateway's user has no id: return { id: 'a text' }, or undefined")
+    checkDefined(given, ['loginExpiresAt'], 'user()', 'for a login without an end')
     const asIdentified = snapshot({ ...user })
     if (before !== undefined && !isDeepStrictEqual(asIdentified, before.asIdentified))
       throw new RequestRefused('UNAUTHENTICATED', 'The user has changed. Connect again.')
@@ -460,6 +462,7 @@ function invalid(at: number, issues: readonly StandardSchemaV1.Issue[]): Request
 function checkedType(node: MeshNode, name: string, exposed: Exposed): TypeInfo {
   if (typeof exposed?.type !== 'function' || typeof exposed.allow !== 'function' || !exposed.methods)
     throw new BadInputError(`actors.${name} must be expose(${name}, { allow, methods })`)
+  checkNames(exposed, { type: true, allow: true, methods: true, presence: true }, `actors.${name}`)
   // A reference knows the name that the node has for the class. A peer's ID is a name that even a daemon can have.
   const { type } = Reflect.get(node.actor(exposed.type, node.peerId), REFERENT)
   const info = describeType(exposed.type, type)

@@ -4,7 +4,7 @@
 // - [app-chooses-range] A client gives only the arguments of `range`, and a position and a size within its result.
 
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from '@standard-schema/spec'
-import { lastRowOf } from '../../actors/call/index-ref.ts'
+import { checkRange, lastRowOf, RANGE_NAMES } from '../../actors/call/index-ref.ts'
 import { MOST_ROWS } from '../../actors/messages/query-requests.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type { IndexQuery, IndexRef } from '../../api/indexes.ts'
@@ -19,7 +19,6 @@ const DEFAULT_LIMIT = 100
 /** A watch without a value ends after this, so that its client learns why. */
 const FIRST_VALUE_MS = 5000
 const OPTIONS = { type: true, index: true, args: true, range: true, maxLimit: true }
-const RANGE = { prefix: true, prefixes: true, gt: true, gte: true, lt: true, lte: true, reverse: true }
 
 export class ServedList {
   readonly methods: Readonly<Record<'page' | 'count', readonly StandardSchemaV1[]>>
@@ -53,14 +52,14 @@ export class ServedList {
     const [paging, ...own] = method === 'page' ? args : [undefined, ...args]
     const chosen = await this.#range(user as never, ...own)
     if (!chosen) throw forbidden()
-    // A field that the user happens to lack must not open the whole index.
-    if (!Array.isArray(chosen.prefixes ?? chosen.prefix))
+    // A field that the user happens to lack must not open the whole index [undefined-opens-nothing].
+    if (!Array.isArray(chosen.prefixes ?? chosen.prefix) || chosen.prefixes?.[0]?.length === 0)
       throw new BadInputError(
         `the range of ${this.#title} has no prefix. Return { prefix: [user.id] }, { prefix: [] } for all rows, or false`,
       )
-    checkNames(chosen, RANGE, `${this.#title}.range()`)
-    const { reverse, ...range } = copyOf(chosen)
-    return paging === undefined ? range : { ...range, reverse, ...(paging as Paging) }
+    checkRange(chosen, `${this.#title}.range()`)
+    const range = copyOf(chosen)
+    return paging === undefined ? range : { ...range, reverse: chosen.reverse, ...(paging as Paging) }
   }
 
   read(query: IndexQuery, onCost: (ms: number) => void): Promise<unknown> {
@@ -75,9 +74,10 @@ export class ServedList {
 }
 
 /** A recheck compares ranges. The app may have changed its lists by then. */
-function copyOf({ prefix, prefixes, ...others }: ListRange): IndexQuery {
+function copyOf(range: ListRange): IndexQuery {
   const copy = <Parts>(parts: Parts): Parts => (Array.isArray(parts) ? (parts.map(copy) as Parts) : parts)
-  return { ...others, prefix: copy(prefix), prefixes: copy(prefixes) } as IndexQuery
+  const given = RANGE_NAMES.filter((name) => name in range) // A spread would lose an inherited bound.
+  return Object.fromEntries(given.map((name) => [name, copy(Reflect.get(range, name))]))
 }
 
 const isLimit = (limit: number, most: number): boolean =>

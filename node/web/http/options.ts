@@ -47,7 +47,7 @@ export interface UserBudget {
 }
 
 /** What `user` returns: the user, and perhaps when the login ends. Methods and `allow` do not get that field. */
-type Login = (GatewayUser & { readonly loginExpiresAt?: Date | undefined }) | null | undefined
+type Login = (GatewayUser & { readonly loginExpiresAt?: Date }) | null | undefined
 
 export type Identified = Login | Promise<Login>
 
