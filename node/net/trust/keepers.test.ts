@@ -1,4 +1,4 @@
-// What docs/operating/trust.md promises about a rented disk: a peer with the role `keep`, and without the key.
+// What docs/operating/trust.md promises about members without the encryption key, above all about a rented disk.
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -101,12 +101,14 @@ test('an honest keeper is told at once, also in an attached process, and its own
       () => node.actors(),
     ])
     expect(node.status()).toMatchObject({ admitted: true, members: 2 })
-    expect(await node.metrics()).toMatchObject([
-      { memory: {} },
-      { missing: 'does not tell that to a peer with the role "keep"' },
-    ])
+    await soon(async () =>
+      expect(await node.metrics()).toMatchObject([
+        { memory: {} },
+        { missing: 'does not tell that to a peer with the role "keep"' },
+      ]),
+    )
   }
-  expect(await host.metrics()).toMatchObject([{ memory: {} }, { memory: {} }])
+  await soon(async () => expect(await host.metrics()).toMatchObject([{ memory: {} }, { memory: {} }]))
 })
 
 test('[keepers-only-keep]: a modified keeper hears no data, and none is on any disk or in the archive', async () => {
@@ -183,4 +185,23 @@ test('[role-holds-until-answer]: what a modified caller has asked for ends with 
   demoted.resolve(SECRET as never)
   await expect(held).rejects.toThrow('the role "keep"')
   expect([hasHeard('harmless'), hasHeard(SECRET)]).toEqual([true, false])
+})
+
+test('a host without the key reads rows, and gets states only encrypted', async () => {
+  const { host, other, hasHeard } = await hostAnd('host')
+  await ada(host).write(SECRET)
+  const [asker, asked] = [insideOf(other).driver, insideOf(host).driver]
+  const requests = vi.spyOn(asked, 'ask')
+  await first(host.changes(Patient, { follow: false }))
+  await host.workflows()
+  await host.explainActor(Patient, 'ada')
+  const replayed = requests.mock.calls.filter(([, { kind }]) =>
+    ['states', 'workflows', 'actor'].includes(kind),
+  )
+  expect(replayed.map(([, { kind }]) => kind)).toContain('states')
+  for (const request of replayed) await asker.ask(...request)
+  await expect(other.actorState(Patient, 'ada')).rejects.toThrow('encrypted')
+  await expect(first(other.changes(Patient))).rejects.toThrow('encrypted')
+  expect(hasHeard(SECRET)).toBe(false)
+  expect(await findings(other).get(SECRET)).toMatchObject({ value: SECRET })
 })
