@@ -29,6 +29,7 @@ const FINAL: ReadonlySet<string> = new Set([
   'UNKNOWN_METHOD',
   'BAD_INPUT',
   'OVERLOADED',
+  'ROLE_TOO_LOW',
 ])
 
 interface Parts extends KeyValueParts {

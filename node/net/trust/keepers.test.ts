@@ -62,6 +62,7 @@ const callsAndWatches = (node: MeshNode) => [
   () => node.kv.get('k'),
   () => node.kv.put('k', 'forged'),
   () => first(ada(node).watch.read()),
+  () => first(node.kv.watch('k')),
 ]
 
 const readsOfHosts = (node: MeshNode) => [
