@@ -389,6 +389,7 @@ const NO_DECISIONS: readonly Decision[] = []
 export class TaskQueue {
   #last = 0
   #sendBytes = 0
+  #alarmBytes = 0
   #health: Health | undefined
   // Allocated lazily: most actors have no tasks.
   #sends: Map<number, SendEntry> | undefined
@@ -479,6 +480,14 @@ export class TaskQueue {
   get sendBytes(): number {
     return this.#sendBytes
   }
+  /** The number of sends, alarms, workflows and their steps. */
+  get size(): number {
+    return this.sendCount + this.alarmCount + (this.#workflows?.size ?? 0)
+  }
+  /** Size of their arguments, results and errors. */
+  get bytes(): number {
+    return this.#sendBytes + this.#alarmBytes + this.workflows.bytes + (this.#workflows?.otherBytes ?? 0)
+  }
   get alarmCount(): number {
     return this.#alarms?.size ?? 0
   }
@@ -526,9 +535,10 @@ export class TaskQueue {
 
   /**
    * The time of its first alarm, retry or end of a wait, in wall-clock milliseconds. Infinity if it has none
-   * [due-time-from-tasks].
+   * [due-time-from-tasks]. Sends are due at 0.
    */
   get dueAt(): number {
+    if (this.sendCount > 0) return 0
     const times = this.workflows.openNames().map(({ dueAt = Infinity }) => dueAt)
     return times.reduce((a, b) => Math.min(a, b), this.first()?.at ?? Infinity)
   }
@@ -552,7 +562,7 @@ export class TaskQueue {
         break
       case 'set': {
         const [, id, at, every, method, args, drawn, extras] = change
-        this.#alarms?.delete(id) // the newest comes last
+        this.#dropAlarm(id) // the newest comes last
         this.#alarm({ id, at, every, method, args: kept(args), n: 0, failures: 0, ...extras })
         this.#raise(drawn)
         break
@@ -575,7 +585,7 @@ export class TaskQueue {
         break
       }
       case 'gone':
-        this.#alarms?.delete(change[1])
+        this.#dropAlarm(change[1])
         this.#alarmList = undefined
         break
       case 'entered': {
@@ -648,7 +658,13 @@ export class TaskQueue {
     this.#sendBytes -= entry.args.length + entry.init.length
   }
 
+  #dropAlarm(id: string): void {
+    this.#alarmBytes -= this.alarm(id)?.args.length ?? 0
+    this.#alarms?.delete(id)
+  }
+
   #alarm(alarm: AlarmEntry): void {
+    this.#alarmBytes += alarm.args.length - (this.alarm(alarm.id)?.args.length ?? 0)
     this.#alarms ??= new Map()
     this.#alarms.set(alarm.id, alarm)
     if (this.#first !== undefined && alarm.at < this.#first.at) this.#first = alarm

@@ -110,11 +110,17 @@ export const stepEntry = object<StepEntry>({
 })
 
 const sizeOf = (step: StepEntry | undefined): number => step?.end?.value.length ?? 0
+const textsOf = (step: StepEntry | undefined): number =>
+  step?.errors.reduce((sum, { text }) => sum + text.length, step.name.length) ?? 0
+const argumentsOf = (head: WorkflowHead | undefined): number =>
+  (head?.args.length ?? 0) + (head?.next?.args.length ?? 0)
 
 export class WorkflowTable {
   readonly #all = new Map<string, { head: WorkflowHead; readonly steps: Map<string, StepEntry> }>()
   #heads: readonly WorkflowHead[] | undefined
   #bytes = 0
+  #otherBytes = 0
+  #steps = 0
 
   /** The oldest first. Later changes leave this list as it is. */
   get heads(): readonly WorkflowHead[] {
@@ -124,6 +130,14 @@ export class WorkflowTable {
   /** Size of all outcomes. */
   get bytes(): number {
     return this.#bytes
+  }
+  /** Size of all arguments, names and errors. */
+  get otherBytes(): number {
+    return this.#otherBytes
+  }
+  /** The number of workflows and steps. */
+  get size(): number {
+    return this.#all.size + this.#steps
   }
   get(id: string): WorkflowEntry | undefined {
     return this.#all.get(id)
@@ -144,6 +158,7 @@ export class WorkflowTable {
     if (this.#all.get(head.id)?.head.key !== head.key) this.delete(head.id)
     const steps = this.#all.get(head.id)?.steps ?? new Map()
     const next = head.next && { next: { ...head.next, args: kept(head.next.args) } }
+    this.#otherBytes += argumentsOf(head) - argumentsOf(this.#all.get(head.id)?.head)
     this.#all.set(head.id, { head: { ...head, args: kept(head.args), ...next }, steps })
     this.#heads = undefined
   }
@@ -152,11 +167,18 @@ export class WorkflowTable {
     const steps = this.#all.get(id)?.steps
     if (steps === undefined) return
     this.#bytes += sizeOf(step) - sizeOf(steps.get(step.name))
+    this.#otherBytes += textsOf(step) - textsOf(steps.get(step.name))
+    if (!steps.has(step.name)) this.#steps++
     steps.set(step.name, step.end ? { ...step, end: { ...step.end, value: kept(step.end.value) } } : step)
   }
 
   delete(id: string): void {
-    for (const step of this.#all.get(id)?.steps.values() ?? []) this.#bytes -= sizeOf(step)
+    for (const step of this.#all.get(id)?.steps.values() ?? []) {
+      this.#bytes -= sizeOf(step)
+      this.#otherBytes -= textsOf(step)
+      this.#steps--
+    }
+    this.#otherBytes -= argumentsOf(this.#all.get(id)?.head)
     this.#all.delete(id)
     this.#heads = undefined
   }

@@ -8,7 +8,7 @@ import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import { MemoryTable, type SortedTable } from '../../checkpoint/store/sorted-table.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
-import { type ActorKey, type LogKey, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
+import { type ActorKey, type LogKey, nameOfActor, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
 import type { ActorClass, ActorClasses, ActorContext, AnyRef, DeactivateReason, RefOf } from '../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
@@ -65,7 +65,7 @@ import type { RuntimeParts } from './host/runtime-parts.ts'
 import { KeyValue } from './kv/kv.ts'
 import { shardOf } from './kv/limits.ts'
 import { KvShard } from './kv/shard.ts'
-import type { LimitGrant } from './messages/limit-reports.ts'
+import { HINT_MS, type LimitGrant, SLOT } from './messages/limit-reports.ts'
 import { MEMBER } from './messages/member-requests.ts'
 import { CHANGES } from './messages/watch-frames.ts'
 import { Queries } from './query/queries.ts'
@@ -212,7 +212,13 @@ export class Runtime {
     const cipher = init.ciphers?.length ? new Keyring(init.ciphers, () => mesh.registry?.keyId) : undefined
     const pause = init.pause ?? (() => sleep(clock, 0))
     this.#harness = init.harness
-    const limiter = limiterOn(clock, (host) => isOver(mesh.registry, host))
+    const limiter = limiterOn(
+      clock,
+      (host) => isOver(mesh.registry, host),
+      (host, name) => {
+        outside(() => mesh.ask(peerOfBoot(host), SLOT, name, HINT_MS)).catch(() => {}) // That host also asks by itself.
+      },
+    )
     this.#types = new ActorTypes(
       init.types,
       [
@@ -264,6 +270,7 @@ export class Runtime {
       refuse: (frame) => this.#hosting.host.refuse(frame),
       send: (to, frame) => exchange.notify(to, frame),
     })
+    mesh.answer(SLOT, (name) => this.#hosting.host.places.hinted(name))
     mesh.answer(MEMBER, (name) => this.#hosting.host.member(name))
     const services: CallServices = {
       mesh,

@@ -48,6 +48,9 @@ export interface ActivationUse {
 
 const OUTGOING: ReadonlySet<Phase> = new Set(['stopping', 'saving', 'asleep', 'releasing', 'released'])
 
+/** In these, the task queue changes without an object, or none can start. */
+const UNATTENDED: ReadonlySet<Phase> = new Set(['ordering', 'ending', 'pausing', 'broken'])
+
 export interface ActivationInit extends Pick<ActivationLogInit, 'find'> {
   readonly info: TypeInfo
   readonly services: HostServices
@@ -277,7 +280,7 @@ export class Activation {
     const idleMs = (info.idleMs ?? services.limits.idleMs) || (isProvisional ? PROVISIONAL_MS : 0)
     if (idleMs === 0 && (!isUrgent || info.daemon)) return false
     if (phase !== 'serving') return phase === 'idle'
-    const isIdle = this.#live!.isIdleSince(services.clock.now() - (isUrgent ? 0 : idleMs))
+    const isIdle = this.#live!.isIdleSince(services.clock.now() - (isUrgent ? 0 : idleMs), isUrgent)
     const watches = services.watches.of(this.entry.key)
     // Each change of an input would start it again, and a start runs all its watches.
     return isIdle && watches?.catchingUp === undefined && (isUrgent || !watches?.hasQueries)
@@ -414,6 +417,8 @@ export class Activation {
   }
 
   #enter(): void {
+    if (UNATTENDED.has(this.#life.phase) || this.log.now?.isHalted)
+      this.#init.services.taskQueue.sleepers.drop(this.entry.key)
     this.used()
     this.#task?.abort()
     const task = new AbortController()
@@ -490,11 +495,13 @@ export class Activation {
     this.#activator.loaded()
     if (this.log.now?.taskQueue.decisions.length) void this.#outcomes.delivered()
     const { living } = this.log
+    const isPaused = this.#init.services.taskQueue.isPaused(this.entry.key)
+    if (isPaused && living?.wakeAt === 0 && living.taskQueue.sendCount > 0) this.#send('due') // [pause-splits-no-work]
     if (living === undefined || living.wakeAt !== undefined) return
     // The actor was awake at its last owner, and may have work to do.
     const { sendCount, callCount, prepared } = living.taskQueue
     const isHalfDone = sendCount + callCount > 0 || prepared !== undefined // [pause-splits-no-work]
-    this.#hasPausedWork = !isHalfDone && this.#init.services.taskQueue.isPaused(this.entry.key)
+    this.#hasPausedWork = !isHalfDone && isPaused
     if (!this.#hasPausedWork) this.#send('due')
   }
 
@@ -567,7 +574,7 @@ export class Activation {
     if (isEnding(log))
       await shown() // Watchers must see the final state.
     else if (reason === 'restarting') await live.workflows?.finishSteps()
-    if (reason === 'passivated') live.taskQueue.stop()
+    if (reason === 'passivated') live.taskQueue.sleep()
     else await live.drain()
     const { changed } = log
     if (!live.isSpoiled && !signal.aborted && !log.taskQueue.prepared)

@@ -113,6 +113,9 @@ const callerOf = (frame: CallFrame): string => userOf(frame) + frame.id.caller
 /** Behind so many callers, a user's only call waits about as long as the one whose turn it is. */
 const CROWD = 100
 
+/** A sender makes a new attempt each time that it wakes, and only the latest counts. A few cover frames that come late. */
+const SEND_ATTEMPTS = 4
+
 const NO_JOBS: readonly Job[] = []
 
 type Services = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
@@ -203,6 +206,8 @@ export class Jobs {
     const job = this.find(frame.id)
     if (job === undefined) return false
     if (!job.replies.has(frame.token)) job.replies.set(frame.token, reply)
+    if (job.replies.size > SEND_ATTEMPTS && isSend(frame.id))
+      job.replies.delete(job.replies.keys().next().value!)
     job.deadline = Math.max(job.deadline, this.#clock.now() + frame.leftMs)
     this.#tellProblem(job)
     return true

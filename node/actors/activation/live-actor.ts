@@ -257,10 +257,10 @@ export class LiveActor {
   }
 
   /** Whether the actor has been idle since `time`. Pending alarms do not count, because they wake it. */
-  isIdleSince(time: number): boolean {
+  isIdleSince(time: number, isUrgent = false): boolean {
     if (this.#knownEntered?.finisher.isQuiet === false || this.runsWatches) return false
     const isBusy = this.#jobs.size > 0 || this.#execution.running > 0 || this.#turn === 'taken'
-    return this.#jobs.usedAt <= time && !isBusy && this.taskQueue.isQuiet
+    return this.#jobs.usedAt <= time && !isBusy && this.taskQueue.isQuiet(isUrgent)
   }
 
   /** Starts serving, queued calls first. All earlier records are written, or about to be. */
@@ -282,6 +282,7 @@ export class LiveActor {
       else if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job)
     }
     this.taskQueue.start()
+    if (!this.log.taskQueue.hasOnlyAlarms) jobs.owner.used?.() // Runs and deliveries have a weight.
   }
 
   /** For a call that neither waits nor runs here yet. */

@@ -60,6 +60,8 @@ export class Client {
   /** The value is true for those that {@link ofApp} lists. */
   readonly #calls = new Map<OutgoingCall, boolean>()
   /** Deliveries from outboxes. They do not count as pending calls of this peer. */
+  /** Sends of actors have their own flow control, so that a flood of them holds up no calls. */
+  readonly #sendWindow: CallWindow
   readonly #deliveries = new Map<OutgoingCall, boolean>()
   readonly #unanswered: Unanswered
   readonly #window: CallWindow
@@ -74,6 +76,7 @@ export class Client {
     this.#services = services
     this.#unanswered = new Unanswered(services.mesh)
     this.#window = new CallWindow(services.clock)
+    this.#sendWindow = new CallWindow(services.clock)
     this.#limits = limits
     this.#sweep = new Sweep(services.clock, 0, () => this.#tellOfRegistry())
   }
@@ -85,7 +88,7 @@ export class Client {
 
   /** Number of sends that are being delivered from here. */
   get delivering(): number {
-    return this.#deliveries.size
+    return this.#deliveries.size + this.#sendWindow.size
   }
 
   /** The open calls and sends that the app began before {@link shut}. */
@@ -105,6 +108,7 @@ export class Client {
   /** Call it when the node closes, has a new boot, or the disks have room again. */
   look(): void {
     if (this.#services.closed()) {
+      this.#sendWindow.flush()
       this.#window.flush()
       this.#timer?.cancel()
       this.#services.repeats.stop()
@@ -327,16 +331,19 @@ export class Client {
     const call = new OutgoingCall({ ...this.#services, closed }, init)
     const waited = waits?.add(call, false)
     return new Promise((resolve, reject) =>
-      this.#send(call, this.#deliveries, false, (result, error) => {
-        waited?.()
-        if (result !== undefined) resolve({ error: undefined })
-        else if (call.isFinal || error instanceof BadInputError)
-          resolve({
-            error: about(init.target.key, error),
-            isInterrupted: call.failure?.isInterrupted === true,
-          })
-        else reject(error)
-      }),
+      this.#sendWindow.enter(init.target.key, weightOfCall(init.args) + init.target.init.length, (ended) =>
+        this.#send(call, this.#deliveries, false, (result, error) => {
+          waited?.()
+          if (result !== undefined) resolve({ error: undefined })
+          else if (call.isFinal || error instanceof BadInputError)
+            resolve({
+              error: about(init.target.key, error),
+              isInterrupted: call.failure?.isInterrupted === true,
+            })
+          else reject(error)
+          ended()
+        }),
+      ),
     )
   }
 

@@ -8,6 +8,9 @@ import type { Target } from './target.ts'
 
 const PAUSE_FIRST_MS = 10
 export const PAUSE_MOST_MS = 500
+/** After this many pauses, an outage is no move or failover. Each further one is longer, up to a limit. */
+const SHORT_PAUSES = 20
+const LONG_PAUSE_MOST_MS = 10_000
 /** A refusal for too much load takes this long. A loop that calls again at once would otherwise let nothing else run. */
 export const REFUSAL_PAUSE_MS = 10
 
@@ -29,6 +32,7 @@ export class Outage {
   /** Undefined while a new attempt is on its way. If that fails too, it is still the same outage. */
   why: string | undefined
   #since: number | undefined
+  #pauses = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -39,7 +43,13 @@ export class Outage {
     this.#since ??= this.#clock.now()
   }
 
+  /** Counts a pause, and returns what a call without a time limit adds to it. */
+  lasts(): number {
+    return Math.min(LONG_PAUSE_MOST_MS, Math.max(0, ++this.#pauses - SHORT_PAUSES) * PAUSE_MOST_MS)
+  }
+
   end(): void {
+    this.#pauses = 0
     this.#since = undefined
   }
 

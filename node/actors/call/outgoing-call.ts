@@ -350,7 +350,8 @@ export class OutgoingCall implements Waiting, Listener {
     const located = locate(this.#services.mesh, this.to)
     this.#seen = located.shard
     if (located.kind === 'unused') return this.#awaitOwner()
-    if (located.kind === 'nowhere') return this.#unavailable(located.why, PAUSE_MOST_MS)
+    if (located.kind === 'nowhere')
+      return this.#unavailable(located.why, PAUSE_MOST_MS + this.#extraPauseMs())
     await this.#deliver(located.shard, located.owner)
   }
 
@@ -570,7 +571,12 @@ export class OutgoingCall implements Waiting, Listener {
     // This attempt was not executed. The next look at the registry sends the call to the current owner.
     if (this.#sent !== undefined) this.#sent.at = Number.NEGATIVE_INFINITY
     if (answer.kind === 'retry' || answer.kind === 'lost') this.#outage.note(answer.why)
-    await this.#wait(this.#outage.pause.next())
+    await this.#wait(this.#outage.pause.next() + this.#extraPauseMs())
+  }
+
+  /** A send may wait for days for a halted actor, and thousands with it. A change of the registry ends the pause. */
+  #extraPauseMs(): number {
+    return this.#init.timeoutMs < NO_LIMIT_MS ? 0 : this.#outage.lasts()
   }
 
   /** A call without a time limit, such as a send, comes again [suspicion-only-delays]. */

@@ -43,6 +43,7 @@ import { Compactor } from '../storage/compaction/compactor.ts'
 import { Uses } from '../storage/compaction/uses.ts'
 import { Inspector } from '../storage/erasure/inspector.ts'
 import { ALARM_LATE_MS } from '../task-queue/limits.ts'
+import type { StepPlaces } from '../task-queue/places.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { entryIn, isStandIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
@@ -58,6 +59,7 @@ import { Revisits } from './revisits.ts'
 import { SeenCalls } from './seen-calls.ts'
 import { ShardChecks } from './shard-checks.ts'
 import { StandIns } from './stand-ins.ts'
+import { WakeQueue } from './wake-queue.ts'
 import { Waker } from './waker.ts'
 import { WorkflowCensus } from './workflow-census.ts'
 
@@ -87,6 +89,7 @@ export class Host {
   readonly #compactor: Compactor
   readonly #inspector: Inspector
   readonly #waker: Waker
+  readonly #wakeQueue: WakeQueue
   readonly #revisits: Revisits
   readonly #passivator: Passivator
   readonly #releaser: Releaser
@@ -120,8 +123,9 @@ export class Host {
     const uses = new Uses(init.mesh, () => residents.running())
     this.#compactor = new Compactor(init, compactionWriter, uses)
     this.#inspector = new Inspector({ ...init, evacuate: (journal) => evacuate(init, journal) })
-    this.#waker = new Waker(init, revisits, uses)
     this.#passivator = new Passivator(init)
+    this.#wakeQueue = new WakeQueue(init, this.#passivator)
+    this.#waker = new Waker(init, revisits, uses, this.#wakeQueue)
     this.#releaser = new Releaser(init)
     this.#checks = new ShardChecks(init)
     this.census = new WorkflowCensus(init)
@@ -142,8 +146,13 @@ export class Host {
     return Math.max(0, livingIn(this.#residents.running()) - this.#activations.size)
   }
 
+  get places(): StepPlaces {
+    return this.#init.taskQueue.places
+  }
+
   /** No actor here is due before this time of the wall clock. */
   get nextAlarmAt(): number {
+    if (this.#wakeQueue.hasWaiting) return this.#init.clock.wall()
     return Math.min(this.#init.wakeUps.next, this.#waker.next, this.#init.taskQueue.places.next)
   }
 
@@ -205,6 +214,7 @@ export class Host {
 
   /** Begins no more alarms and sends of the actors in memory. They are stored, and wait for the next start. */
   stopTaskQueues(): void {
+    this.#wakeQueue.stop()
     this.#init.wakeUps.stop()
     this.#waker.stop()
     for (const { live } of this.#activations.values()) live?.taskQueue.stop()
@@ -255,7 +265,7 @@ export class Host {
 
   /** Numbers of waiting sends, of alarms, and of overdue ones. An actor that is not loaded yet counts with one alarm. */
   get taskQueue(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
-    let sends = 0
+    let { sends } = this.#init.taskQueue.sleepers
     let alarms = 0
     let late = 0
     // An alarm that waits for a resume is not late.
@@ -280,9 +290,11 @@ export class Host {
 
   /** An alarm of the actor is due. */
   wake(key: ActorKey): void {
-    const shard = this.#residents.shardOf(key)
-    // Otherwise its next owner has the alarm.
-    if (shard !== undefined && !this.#isClosing) void this.#residents.wake({ key, shard })
+    this.#wakeQueue.add(key, async () => {
+      const shard = this.#residents.shardOf(key)
+      // Otherwise its next owner has the alarm.
+      if (shard !== undefined && !this.#isClosing) await this.#residents.wake({ key, shard })
+    })
   }
 
   /** This peer is leaving, and interrupts calls that still run at that time of the monotonic clock. */
@@ -559,6 +571,8 @@ export class Host {
     this.census.stop()
     this.#init.poisonChecks.stop()
     this.#init.taskQueue.places.stop()
+    this.#init.taskQueue.sleepers.stop()
+    this.#wakeQueue.stop()
     this.#init.wakeUps.stop()
     this.#waker.stop()
     this.#init.journals.stop()
@@ -626,6 +640,7 @@ export class Host {
     this.#seen.forget(registry)
     this.#init.watches.check()
     this.#residents.follow()
+    this.places.follow(new Set(registry.boots.keys().filter((boot) => standingOf(registry, boot) === 'live')))
     for (const shard of registry.shards.values()) if (shard.owner === this.#init.boot) this.#serve(shard)
     if (this.#wasPaused && !registry.isPaused) {
       this.#init.wakeUps.resume() // [pause-forgets-nothing]

@@ -23,6 +23,7 @@ import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 import { isPausedFor } from '../task-queue/pause.ts'
 import { StepPlaces } from '../task-queue/places.ts'
 import type { TaskQueueServices } from '../task-queue/services.ts'
+import { Sleepers } from '../task-queue/sleepers.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { HostedWatches } from '../watch/hosted-watches.ts'
 import type { Inputs } from '../watch/inputs.ts'
@@ -188,7 +189,15 @@ function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServic
     ...init,
     generation: () => mesh.registry?.lostOrders.length ?? 0,
     wakeAt: (actor, at) => wakeUps.set(actor, at),
-    places: new StepPlaces(clock, mesh.boot, reportUse),
+    places: new StepPlaces({
+      clock,
+      boot: mesh.boot,
+      report: reportUse,
+      salt: () => firstMeshId(init),
+      mostBytes: init.limits.actorBytes / 2,
+    }),
+    sleepers: new Sleepers(clock, (actor) => wakeUps.set(actor, 0)),
+    hasCrashed: (actor) => mesh.registry?.shards.of(actor)?.crashes !== undefined,
     isDiskFull: () => mesh.quota.isFull,
     isPaused: (actor) => isPausedFor(mesh.registry, actor),
     meshId: () => mesh.registry?.meshId ?? '',

@@ -3,6 +3,7 @@
 // - [actors-within-budget] The weights of the awake actors add up to at most `actorBytes`, unless they cannot leave.
 // - [one-giant-stays] No actor counts for the whole limit. Otherwise a state beyond it would be loaded for every call.
 
+import type { ActorKey } from '../../../mesh/ids.ts'
 import { ACTOR_BYTES } from '../../limits/runtime-limits.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { Activation, ActivationUse } from '../activation/activation.ts'
@@ -20,6 +21,11 @@ const STEP = 16
 const DECODED = 3
 /** A thread takes 30 MB. They are outside the heap, so the budget's room for garbage covers the rest. */
 const THREAD_BYTES = 6 * 1024 * 1024
+/** Without their arguments and results (bench/waiting.ts): a stored alarm, send, workflow or step… */
+const TASK_BYTES = 700
+/** …the delivery of the sends to one target, and the run of a workflow. */
+const LINE_BYTES = 7000
+const RUN_BYTES = 10_000
 /** [one-giant-stays] */
 const GIANT_SHARE = 0.75
 /** The idle timeout of a small actor in a crowd. It grows with the weight, as the cost of waking does. */
@@ -30,12 +36,13 @@ const FULL_HEAP = 0.6
 const KEPT_OF_FULL_HEAP = 0.75
 
 /** About the memory that an awake actor takes, in bytes. */
-function weightOf({ info, log: { now: log } }: Activation): number {
+function weightOf({ info, live, log: { now: log } }: Activation): number {
   const fixed = info.isolation === undefined ? ACTOR_BYTES : THREAD_BYTES
   if (log === undefined) return fixed
   const { bytes, keys, taskQueue } = log
-  const stored = (keys?.bytes ?? 0) + taskQueue.sendBytes + taskQueue.workflows.bytes
-  return fixed + stored + keptBytesOf(log) + bytes * DECODED * (info.ownState ? 2 : 1)
+  const stored = (keys?.bytes ?? 0) + taskQueue.bytes + taskQueue.size * TASK_BYTES
+  const running = (live?.taskQueue.lines ?? 0) * LINE_BYTES + (live?.workflows?.size ?? 0) * RUN_BYTES
+  return fixed + stored + running + keptBytesOf(log) + bytes * DECODED * (info.ownState ? 2 : 1)
 }
 
 export class Passivator implements ActivationUse {
@@ -57,6 +64,12 @@ export class Passivator implements ActivationUse {
   /** The weight of the awake actors. */
   get bytes(): number {
     return this.#lru.weight
+  }
+
+  /** That of a small actor if it is not awake. */
+  weightOf(key: ActorKey): number {
+    const activation = this.#init.residents.awake.get(key)
+    return activation ? weightOf(activation) : ACTOR_BYTES
   }
 
   used(activation: Activation): void {
@@ -121,6 +134,7 @@ export class Passivator implements ActivationUse {
     const idleMs = CROWD_IDLE_MS * Math.floor(weightOf(activation) / ACTOR_BYTES)
     const isIdle = activation.info.idleMs === undefined && now - activation.jobs.usedAt >= idleMs
     if (isShort || isIdle) activation.passivate(true)
+    if (isShort) activation.live?.workflows?.shed()
     // One that stays goes to the end, so that it hides no others.
     if (this.#lru.oldest === oldest) this.used(activation)
     return true

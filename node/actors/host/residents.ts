@@ -130,7 +130,7 @@ export class Residents {
       const record = await write()
       if (record === undefined || this.#tenures.get(shard.key) !== tenure) return false
       this.#remember(tenure, key, record)
-      this.#init.wakeUps.set(key, record.wakeAt === NEVER ? undefined : record.wakeAt)
+      this.#setWakeUp(key, record.wakeAt)
       return true
     } finally {
       tenure.locked.delete(key)
@@ -225,13 +225,13 @@ export class Residents {
 
   /**
    * Starts the actor for its alarms or workflows. Resolves when it serves, or will not. In a paused mesh it only loads an
-   * actor whose record does not say what it was doing, because that may be a send [pause-splits-no-work].
+   * actor whose record does not say what it was doing, or says 0, because it may have sends [pause-splits-no-work].
    */
   async wake(resident: Pick<Resident, 'key' | 'shard' | 'newest'>): Promise<void> {
     const { key, shard, newest } = resident
     if (!this.isOpen(shard)) return
     if (!this.#init.taskQueue.isPaused(key)) await this.activationOf(resident).wake()
-    else if (newest !== undefined && newest.wakeAt === undefined)
+    else if (newest !== undefined && !newest.wakeAt)
       await this.activationOf(resident)
         .resolved()
         .catch(() => {}) // It has left.
@@ -239,7 +239,7 @@ export class Residents {
 
   /** Drops what the registry has taken away, and what the index on disk has by now. */
   follow(): void {
-    const { mesh, boot, isOnDisk, wakeUps } = this.#init
+    const { mesh, boot, isOnDisk, taskQueue } = this.#init
     const { journals } = mesh.registry!
     for (const [key, tenure] of this.#tenures)
       if (this.shardOf(key)?.epoch !== tenure.epoch) this.#drop(key, tenure)
@@ -259,7 +259,7 @@ export class Residents {
             passive.delete(key) &&
             !awake.has(key)
           )
-            wakeUps.set(key, undefined) // the waker takes over
+            this.#setWakeUp(key, taskQueue.sleepers.dueAt(key)) // Without a note, the waker takes over.
     }
   }
 
@@ -315,9 +315,10 @@ export class Residents {
   }
 
   #drop(shard: ActorKey, { epoch, awake, passive }: Tenure): void {
-    const { wakeUps, events } = this.#init
+    const { wakeUps, events, taskQueue, mesh } = this.#init
     const error = new MeshUnavailableError(`${shard} is not hosted here any more`)
     this.#tenures.delete(shard)
+    taskQueue.sleepers.dropAll((actor) => (mesh.registry!.shards.of(actor)?.key ?? shard) === shard)
     for (const actor of new Set([...awake.keys(), ...passive.keys()])) {
       const activation = awake.get(actor)
       const last = activation?.log.now ?? passive.get(actor)
@@ -329,15 +330,21 @@ export class Residents {
     }
   }
 
+  /** [note-only-defers] */
+  #setWakeUp(key: ActorKey, recorded = NEVER): void {
+    const at = Math.max(recorded, this.#init.taskQueue.sleepers.dueAt(key) ?? 0)
+    this.#init.wakeUps.set(key, at >= NEVER ? undefined : at)
+  }
+
   #fallenAsleep(tenure: Tenure, { entry, log, hasServed }: Activation): void {
     const { awake, epoch } = tenure
-    const { wakeUps, watches, events, reports } = this.#init
+    const { watches, events, reports } = this.#init
     const { key } = entry
     const wakeAt = log.now?.wakeAt
     awake.delete(key)
     this.#awake.delete(key)
     if (log.hasWritten) this.#remember(tenure, key, passiveOf(log.now!))
-    wakeUps.set(key, wakeAt === NEVER ? undefined : wakeAt)
+    this.#setWakeUp(key, wakeAt)
     if (Number.isFinite(log.endedAt)) this.#delegate.deleted()
     if (log.living === undefined) return void reports.status(entry, log.now) // A first start may have failed.
     watches.of(key)?.passivated()

@@ -15,6 +15,7 @@ import { type Due, dueOf, type Extent } from '../storage/index/cold-segment-inde
 import { WakeUps } from '../task-queue/alarm-clock.ts'
 import type { HostParts, Resident } from './residents.ts'
 import type { Revisits } from './revisits.ts'
+import type { WakeQueue } from './wake-queue.ts'
 
 /** Actors that are started at a time: enough to overlap their round trips, few enough to leave room for calls. */
 const AT_A_TIME = 64
@@ -39,6 +40,7 @@ export class Waker {
   readonly #init: HostParts
   readonly #revisits: Revisits
   readonly #uses: Uses
+  readonly #queue: WakeQueue
   readonly #cursors = new Map<LogKey, Cursor>()
   readonly #times: WakeUps<LogKey>
   /** Segments take turns, page by page. */
@@ -46,7 +48,8 @@ export class Waker {
   #isSettling = false
   #stopped = false
 
-  constructor(init: HostParts, revisits: Revisits, uses: Uses) {
+  constructor(init: HostParts, revisits: Revisits, uses: Uses, queue: WakeQueue) {
+    this.#queue = queue
     this.#uses = uses
     this.#revisits = revisits
     this.#init = init
@@ -173,7 +176,14 @@ export class Waker {
     return done
   }
 
-  async #wakeOne(journal: LogKey, [at, key]: Due): Promise<void> {
+  #wakeOne(journal: LogKey, line: Due): Promise<void> {
+    if (this.#init.residents.shardOf(line[1]) === undefined) return Promise.resolve()
+    return new Promise((resolve, reject) =>
+      this.#queue.add(line[1], () => this.#start(journal, line).then(resolve, reject)),
+    )
+  }
+
+  async #start(journal: LogKey, [at, key]: Due): Promise<void> {
     const { residents, clock } = this.#init
     if (residents.shardOf(key) === undefined) return
     await residents.with(key, (resident) => {

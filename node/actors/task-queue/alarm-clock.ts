@@ -6,6 +6,7 @@
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { STEP_MS } from '../../../mesh/membership/clocks.ts'
 import type { Clock } from '../../ports/ports.ts'
+import { TimeHeap } from '../../scheduling/time-heap.ts'
 
 /** After the clock was set or the machine slept, alarms are late by at most this, plus the time until the clock has settled. */
 const LOOK_MS = 5000
@@ -15,6 +16,8 @@ export class WakeUps<Key = ActorKey> {
   readonly #wake: (actor: Key, isSetBack: boolean) => void
   readonly #isHeld: (actor: Key) => boolean
   readonly #due = new Map<Key, number>()
+  /** The same by time, so that a look costs only what is due. It may have outdated entries, and lack held ones. */
+  #byTime = new TimeHeap<Key>()
   /** Difference between wall-clock and monotonic time. */
   #offset: number
   #timer: { cancel(): void } | undefined
@@ -49,11 +52,14 @@ export class WakeUps<Key = ActorKey> {
       return
     }
     this.#due.set(actor, at)
+    if (this.#byTime.size > 2 * this.#due.size) this.#byTime = new TimeHeap(this.#due)
+    else this.#byTime.push([actor, at])
     if (at < this.#next && !this.#isHeld(actor)) this.#arm(at)
   }
 
   /** Call it when `isHeld` may have ended. */
   resume(): void {
+    this.#byTime = new TimeHeap(this.#due)
     if (this.#due.size > 0 && this.#next > 0) this.#arm(0)
   }
 
@@ -76,17 +82,18 @@ export class WakeUps<Key = ActorKey> {
     const isSetBack = offset <= this.#offset - STEP_MS
     this.#offset = offset
     const due: Key[] = []
-    let next = Number.POSITIVE_INFINITY
-    for (const [actor, at] of this.#due) {
-      if (this.#isHeld(actor)) continue
-      if (at <= now || isSetBack) due.push(actor)
-      else next = Math.min(next, at)
+    for (let { first } = this.#byTime; first !== undefined; { first } = this.#byTime) {
+      const [actor, at] = first
+      if (this.#due.get(actor) === at && !this.#isHeld(actor)) {
+        if (at > now && !isSetBack) break
+        this.#due.delete(actor) // the actor will report its next alarm
+        due.push(actor)
+      }
+      this.#byTime.shift()
     }
+    const next = this.#byTime.first?.[1] ?? Number.POSITIVE_INFINITY
     this.#next = next
     if (next !== Number.POSITIVE_INFINITY) this.#arm(next)
-    for (const actor of due) {
-      this.#due.delete(actor) // the actor will report its next alarm
-      this.#wake(actor, isSetBack)
-    }
+    for (const actor of due) this.#wake(actor, isSetBack)
   }
 }

@@ -28,6 +28,8 @@ export const MAX_UNDER_WAY = 256
 export const MAX_UNDER_WAY_BYTES = 1024 * 1024
 /** Sends that take longer only wait in the mailbox of a slow target, so fewer of them leave at once. */
 export const PROMPT_ANSWER_MS = 500
+/** After this time without an answer, a send only waits, and its actor may leave memory. */
+export const STALLED_MS = 2000
 
 /** An answered send is removed by the actor's next record, or after this time by a record of its own. */
 export const SETTLE_MS = 200

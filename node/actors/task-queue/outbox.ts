@@ -51,10 +51,12 @@ import {
   MAX_SENDS,
   MAX_UNDER_WAY,
   SETTLE_MS,
+  STALLED_MS,
 } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
 import { type Deliver, SendQueue } from './send-queue.ts'
 import type { TaskQueueServices } from './services.ts'
+import type { SleepNote } from './sleepers.ts'
 
 export interface OutboxInit {
   readonly services: TaskQueueServices
@@ -63,6 +65,10 @@ export interface OutboxInit {
   readonly open: OpenNumbers
   /** A lost owner may have delivered entries up to this number, so each may have crashed its target's host. */
   readonly deliveredUpTo: number
+  /** The targets that had not answered when the actor fell asleep. Each is removed by its answer. */
+  readonly stalled?: Set<ActorKey> | undefined
+  /** Entries up to this number may have been on their way then. */
+  readonly sleptWith?: number
   /** Given for a deleted actor, whose mailbox waits for these sends. */
   readonly waits?: Waits
   /** Resolves when the record is acknowledged. Throws or rejects if the actor has ended here. */
@@ -100,6 +106,24 @@ export class Outbox {
   /** True if nothing is on its way, and nothing has to be written. */
   get isQuiet(): boolean {
     return this.#queues.size === 0 && this.#answered.length === 0
+  }
+
+  get lines(): number {
+    return this.#queues.size
+  }
+
+  /** Defined if each line only waits: for a retry, or for a target that does not answer. */
+  get waiting(): Omit<SleepNote, 'places'> | undefined {
+    if (this.#answered.length > 0) return undefined
+    const stalledAt = this.#init.services.clock.now() - STALLED_MS
+    const waiting = { dueAt: Infinity, sends: 0, stalled: [] as ActorKey[] }
+    for (const { pausedUntil, askedAt = Infinity, first, length } of this.#queues.values()) {
+      if (pausedUntil !== undefined) waiting.dueAt = Math.min(waiting.dueAt, pausedUntil)
+      else if (askedAt <= stalledAt) waiting.stalled.push(first!.target)
+      else return undefined
+      waiting.sends += length
+    }
+    return waiting
   }
 
   /** Takes an entry whose record is acknowledged [send-after-commit]. */
@@ -153,8 +177,10 @@ export class Outbox {
     for (;;) {
       // Capped, because another owner's clock may have set `retryAt`.
       if (retryAt !== undefined)
-        await this.#stopping.wait(Math.min(retryAt - services.clock.wall(), pauseAfter(policy, failures)))
+        await this.#pause(queue, Math.min(retryAt - services.clock.wall(), pauseAfter(policy, failures)))
       const { error, isInterrupted } = await this.#deliver(queue, { ...entry, failures, seed })
+      queue.askedAt = undefined
+      services.sleepers.answered(target, this.#init.stalled?.delete(target) === true)
       if (this.#stopped) return
       if (error === undefined) break
       failures++
@@ -200,9 +226,16 @@ export class Outbox {
     return origin?.job === undefined || (this.#queues.get(DEAD_LETTERS)?.length ?? 0) < MAX_SENDS / 2
   }
 
+  async #pause(queue: SendQueue, ms: number): Promise<void> {
+    queue.pausedUntil = this.#init.services.clock.wall() + ms
+    await this.#stopping.wait(ms)
+    queue.pausedUntil = undefined
+  }
+
   /** Resolves with the answer for the first entry. Rejects if the actor has ended here. */
   async #deliver(queue: SendQueue, first: SendEntry): Promise<Delivered> {
     const pause = new Backoff(DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS)
+    queue.askedAt = this.#init.services.clock.now()
     for (;;) {
       if (this.#stopped) throw new Error(`${this.#init.actor} has left this peer`)
       const answer = await queue.answer(first)
@@ -216,6 +249,8 @@ export class Outbox {
     const { n, target, incarnation, method, args, init, trace, failures, origin, seed } = entry
     const own = (): number => (target === DEAD_LETTERS ? open.lowest() : open.lowestTo(target)) // [failed-send-is-dead-letter]
     const lowWaterMarks = (): CallLowWaterMarks => ({ own: own(), all: open.lowest() }) // [send-open-until-removed]
+    // A sleeping sender does not see whether its send ends the target's host.
+    const mayHaveCrashed = n <= (this.#init.sleptWith ?? 0) && services.hasCrashed(target)
     const call = {
       target: services.target(target, init),
       incarnation,
@@ -226,7 +261,7 @@ export class Outbox {
       timeoutMs: NO_LIMIT_MS,
       retries: -1,
       signal: undefined,
-      lost: isSuspect || n <= deliveredUpTo ? 1 : 0,
+      lost: mayHaveCrashed || isSuspect || n <= deliveredUpTo ? 1 : 0,
       onLost,
       trace,
       failures, // [send-retry-keeps-number]

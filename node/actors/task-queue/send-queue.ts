@@ -31,6 +31,10 @@ interface UnderWay {
 }
 
 export class SendQueue {
+  /** Set while the first entry waits for its retry: until when, on the wall clock. */
+  pausedUntil: number | undefined
+  /** Set while the first entry waits for its answer: since when, on the monotonic clock. */
+  askedAt: number | undefined
   readonly #clock: Clock
   readonly #deliver: Deliver
   readonly #entries: SendEntry[] = []

@@ -11,6 +11,7 @@ import type { Target } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
 import type { FailedWork } from './failed-work.ts'
 import type { StepPlaces } from './places.ts'
+import type { Sleepers } from './sleepers.ts'
 
 /** Lets a test mesh hold back an alarm that is due at this time of the wall clock. Undefined: it may run now. */
 export type HoldAlarm = (at: number) => Promise<void> | undefined
@@ -34,6 +35,9 @@ export interface TaskQueueServices {
   /** Removes the dead letters for an actor that is being deleted. Never rejects. */
   readonly eraseLetters: (actor: ActorKey) => Promise<void>
   readonly places: StepPlaces
+  readonly sleepers: Sleepers
+  /** The actor's shard has lost a host, and has not run steadily since. */
+  readonly hasCrashed: (actor: ActorKey) => boolean
   readonly meshId: () => string
   /** The ID before any restore. */
   readonly firstMeshId: () => string

@@ -10,18 +10,20 @@ import {
   type TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
 import { numbersIn } from '../../../checkpoint/records/workflows.ts'
-import { actorCaller } from '../../../mesh/ids.ts'
+import { type ActorKey, actorCaller } from '../../../mesh/ids.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { hashOf } from '../call/keys.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import type { JournalSide } from '../storage/write/journal-writer.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
+import { isReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Alarms, afterRun, seedOfAlarm } from './alarms.ts'
 import { JOBS } from './failed-work.ts'
 import { OpenNumbers } from './open-numbers.ts'
 import { Outbox } from './outbox.ts'
 import type { TaskQueueServices } from './services.ts'
+import type { SleepNote } from './sleepers.ts'
 import { TaskQueueDraft, type TaskQueueDraftInit } from './task-queue-draft.ts'
 
 /** Runs the alarm's method when it has its turn; see {@link Alarms}. */
@@ -34,6 +36,7 @@ export interface TaskQueueDelegate {
   readonly entry: ActorEntry
   readonly info: TypeInfo
   readonly log: ActorLog
+  readonly jobs: { readonly owner: { used?(): void } }
   readonly journal: Pick<JournalSide, 'confirm'>
   readonly services: {
     readonly taskQueue: TaskQueueServices
@@ -43,11 +46,13 @@ export interface TaskQueueDelegate {
 
 /** Runs the workflows in the task queue (../workflow/runs.ts). */
 export interface WorkflowRunner {
-  readonly isQuiet: boolean
+  readonly isBusy: boolean
   /** The end of the first wait, in wall-clock milliseconds. Infinity if none has an end. */
   readonly dueAt: number
   /** Workflows were started, changed or removed. */
   follow(): void
+  inherit(note: SleepNote): void
+  bequeath(): Pick<SleepNote, 'dueAt' | 'places'>
   ring(): void
   stop(): void
 }
@@ -76,6 +81,8 @@ export class TaskQueueRunner {
   #workflows: WorkflowRunner | undefined
   /** Defined if work waits for the resume of the mesh: all workflows, and these sends. */
   #paused: SendEntry[] | undefined
+  /** The targets that had not answered when the actor fell asleep. */
+  #stalled: readonly ActorKey[] | undefined
   #hasStarted = false
   #stopped = false
   /** The highest task number from before this object started. */
@@ -102,8 +109,15 @@ export class TaskQueueRunner {
     if (this.#hasStarted || this.#init.log.absence !== undefined) return
     this.#hasStarted = true
     const { taskQueue } = this.#init.log
+    const note = this.#stopped ? undefined : this.#services.sleepers.take(this.#init.entry.key)
+    this.#stalled = note?.stalled
+    if (note && note.places.length + taskQueue.workflows.heads.length > 0) {
+      this.#workflows = this.#makeWorkflows()
+      this.#workflows.inherit(note)
+    }
     for (const entry of taskQueue.sends()) if (entry.n <= this.#before) this.#send(entry)
     this.#resume()
+    if (note) this.ring()
   }
 
   /** Call it before the record that creates the actor. Releases the tasks of `onActivate` ([first-success-creates]). */
@@ -126,11 +140,39 @@ export class TaskQueueRunner {
     if (taskQueue.workflows.heads.length > 0) this.#followWorkflows()
   }
 
-  /** Nothing has to be delivered or written. Only alarms and waiting workflows may be left, which wake the actor. */
-  get isQuiet(): boolean {
+  /** All its work only waits, and can wake the actor. Waiting sends count only if `isUrgent`, because sleep delays them. */
+  isQuiet(isUrgent: boolean): boolean {
     if (this.#isHeld) return true
+    if (this.#alarms?.isRinging || this.#workflows?.isBusy) return false
     const isSent = this.#init.log.taskQueue.sendCount === 0 && (this.#outbox?.isQuiet ?? true)
-    return isSent && this.#alarms?.isRinging !== true && this.#workflows?.isQuiet !== false
+    return isSent || (isUrgent && this.#waitingSends !== undefined)
+  }
+
+  /** The number of queues in its outbox. */
+  get lines(): number {
+    return this.#outbox?.lines ?? 0
+  }
+
+  /** Undefined unless all sends only wait. */
+  get #waitingSends(): Outbox['waiting'] {
+    const { log, info } = this.#init
+    if (log.durable < log.sequence) return undefined // [send-open-until-removed]: the next object sends at once
+    if (this.#isPaused || isReserved(info.name)) return undefined // [pause-splits-no-work]
+    const waiting = this.#outbox?.waiting
+    return waiting?.sends === log.taskQueue.sendCount ? waiting : undefined
+  }
+
+  /** Stops for a passivation, and leaves a note of what the actor waits for. */
+  sleep(): void {
+    const { log, entry } = this.#init
+    const isAtWork = this.#hasStarted && !this.#stopped && !this.hasPausedWork
+    if (isAtWork && !log.taskQueue.hasOnlyAlarms && this.isQuiet(true)) {
+      const { dueAt: sendsAt = Infinity, sends = 0, stalled = [] } = this.#waitingSends ?? {}
+      const { dueAt: stepsAt = Infinity, places = [] } = this.#workflows?.bequeath() ?? {}
+      const dueAt = Math.min(sendsAt, stepsAt, log.taskQueue.first()?.at ?? Infinity)
+      this.#services.sleepers.add(entry.key, { dueAt, places, sends, stalled })
+    }
+    this.stop()
   }
 
   /** Work has waited for the resume of the mesh, and has not begun yet [pause-forgets-nothing]. */
@@ -284,12 +326,14 @@ export class TaskQueueRunner {
   }
 
   #acknowledged(changes: readonly TaskQueueChange[], closing: readonly number[]): void {
+    const { lines } = this
     for (const n of closing) this.#neededNumbers.close(n) // [send-open-until-removed]: no later owner can deliver them again
     for (const [kind, n] of changes) {
       const entry = kind === 'send' ? this.#init.log.taskQueue.send(n) : undefined
       // Only now does every later owner know the send under this number [send-after-commit].
       if (entry !== undefined && !this.#stopped) this.#send(entry)
     }
+    if (this.lines > lines) this.#init.jobs.owner.used?.() // Deliveries have a weight.
   }
 
   /** The task numbers to close once these changes are acknowledged. */
@@ -338,6 +382,8 @@ export class TaskQueueRunner {
       open: this.#neededNumbers,
       commit: (changes) => this.#commit(changes),
       deliveredUpTo: entry.crashes ? this.#before : 0,
+      stalled: this.#stalled && new Set(this.#stalled),
+      sleptWith: this.#stalled?.length ? this.#before : 0,
     })
     return this.#outbox
   }

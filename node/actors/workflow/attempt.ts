@@ -108,7 +108,7 @@ export class Attempt {
         span: this.#span,
         flow: { place: 'step', ask: (request) => this.#hear(request) },
       },
-    ).finally(this.#place?.free)
+    ).finally(() => this.#place?.free())
     this.#stopWaiting()
     if (this.#isOver) return
     if (isLate) return timeOut()

@@ -7,14 +7,19 @@
 //   delays in between cannot bring too many starts into one period.
 // - [slots-dealt-fairly] Free places are dealt out among the hosts that wait, beginning with the one that has waited
 //   longest.
+// - [freed-slot-is-announced] A host that has a share of the free places gets a hint. For those that only time frees, the
+//   last host that has reported asks again. If it waits no more, all others get a hint.
 
 import type { BootId } from '../../../mesh/ids.ts'
 import { Actor, type ActorClass } from '../../api/actor.ts'
+import { snapshot } from '../../api/snapshot.ts'
 import type { StepLimit } from '../../api/workflow-types.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { LimitGrant, LimitUse } from '../messages/limit-reports.ts'
 import { BUILT_IN, LIMITS_TYPE } from '../type/reserved.ts'
 
+/** Each new account looks at this many others, so unused ones go faster than they come. */
+const SWEPT = 2
 const UNUSED: LimitUse = { waiting: 0, holding: 0, starting: 0 }
 
 interface Account {
@@ -42,7 +47,7 @@ function shareOf(host: BootId, { hosts }: Account, free: number): number {
   return own
 }
 
-/** Writes nothing if nothing changes, because hosts that wait ask again and again. */
+/** Writes nothing if nothing changes. */
 function note({ hosts, starts }: Account, host: BootId, use: LimitUse, until: number): void {
   const { waiting, holding, starting } = hosts.get(host) ?? UNUSED
   if (starting > use.starting) starts.push({ until, count: starting - use.starting }) // [rate-counts-from-grant]
@@ -51,7 +56,11 @@ function note({ hosts, starts }: Account, host: BootId, use: LimitUse, until: nu
     hosts.set(host, use)
 }
 
-export const limiterOn = (clock: Clock, isGone: (host: BootId) => boolean): ActorClass =>
+export const limiterOn = (
+  clock: Clock,
+  isGone: (host: BootId) => boolean,
+  hint: (host: BootId, name: string) => void,
+): ActorClass =>
   class Limiter extends Actor<{ accounts: Map<string, Account> }> {
     static readonly actorName = LIMITS_TYPE
     static readonly [BUILT_IN] = true
@@ -81,15 +90,26 @@ export const limiterOn = (clock: Clock, isGone: (host: BootId) => boolean): Acto
           starting: use.starting + places,
         })
       }
+      const left = Math.min(toRun, toStart) - places
+      const leavesTimer = toRun > places && toStart <= places && use.waiting === places
+      for (const [other, { waiting }] of hosts)
+        if (other !== host && waiting > 0 && (leavesTimer || shareOf(other, account, left) > 0))
+          hint(other, limit.name) // [freed-slot-is-announced]
+      if (hosts.size + starts.length === 0) this.state.accounts.delete(limit.name)
       return { places, fullForMs: toStart > places ? 0 : (starts[0]?.until ?? until) - now }
     }
 
-    /** An app may have a name for each customer, so a new account removes those that are not in use. */
+    /** An app may have a name for each customer, so a new account removes some that are not in use. */
     #accountOf(name: string, now: number): Account {
       const { accounts } = this.state
       if (!accounts.has(name)) {
-        for (const [other, { hosts, starts }] of [...accounts])
-          if (hosts.size === 0 && starts.every(({ until }) => until <= now)) accounts.delete(other)
+        for (const other of [...accounts.keys().take(SWEPT)]) {
+          const account = snapshot(accounts.get(other)!) as Account
+          accounts.delete(other)
+          const isUnused =
+            account.hosts.keys().every(isGone) && account.starts.every(({ until }) => until <= now)
+          if (!isUnused) accounts.set(other, account)
+        }
         accounts.set(name, { hosts: new Map(), starts: [] })
       }
       return accounts.get(name)!

@@ -101,6 +101,8 @@ export class WorkflowRun {
   readonly #mayBeginSteps: () => boolean
   readonly #updated: () => void
   readonly #fit: Fit
+  /** The claims of an earlier run, until the first turn has given them to their steps. */
+  #inherited: readonly Place[]
   #isUnfit = false
   readonly #open = new Set<Open>()
   /** Attempts that have failed while their functions went on. */
@@ -141,7 +143,9 @@ export class WorkflowRun {
     { head, steps }: WorkflowEntry,
     mayBeginSteps: () => boolean,
     updated: () => void,
+    inherited: readonly Place[],
   ) {
+    this.#inherited = inherited
     this.#parts = parts
     this.#head = head
     this.#steps = steps
@@ -152,7 +156,7 @@ export class WorkflowRun {
     this.#ticks = Math.max(0, ...[...steps.values()].map(({ tick, end }) => end?.tick ?? tick))
   }
 
-  /** It only waits for a time or a state, and its records say so [due-time-from-tasks]. So its actor may leave memory. */
+  /** It only waits for times, states or slots, and its records say so [due-time-from-tasks]. So its actor may leave memory. */
   get isQuiet(): boolean {
     if (this.#wanted().some((open) => this.#stored(open) === undefined)) return false
     return this.#phase === 'waiting' && this.#open.size > 0 && this.attempts.size === 0
@@ -164,8 +168,11 @@ export class WorkflowRun {
     return undoes ? this.#overdue.filter(({ isAtWork }) => isAtWork) : []
   }
 
-  get waitsForPlace(): boolean {
-    return this.#open.values().some(({ place }) => place !== undefined)
+  /** Gives up its claims, so that they keep their positions when this run stops. */
+  takePlaces(): readonly Place[] {
+    const places = [...this.#open].flatMap(({ place }) => place ?? [])
+    for (const open of this.#open) open.place = undefined
+    return places
   }
 
   /** When it needs its next turn, if nothing else happens. */
@@ -229,6 +236,7 @@ export class WorkflowRun {
     for (const attempt of [...this.attempts, ...this.#overdue]) attempt.abort()
     this.attempts.clear()
     for (const { place } of this.#open) place?.free()
+    this.#freeInherited()
     this.#open.clear()
     this.#endPoisonCheck?.(isLost)
   }
@@ -245,6 +253,7 @@ export class WorkflowRun {
       } finally {
         this.#endClaim?.()
         this.#endClaim = undefined
+        this.#freeInherited()
       }
       this.#phase = 'waiting'
       if (this.#isWoken) return this.wake()
@@ -262,7 +271,7 @@ export class WorkflowRun {
     return !this.#head.isCancelled || this.#ending.error.code !== 'WORKFLOW_CANCELLED'
   }
 
-  get #hasOverdue(): boolean {
+  get hasOverdue(): boolean {
     return this.#overdue.some(({ isAtWork }) => isAtWork)
   }
 
@@ -311,6 +320,7 @@ export class WorkflowRun {
     else if (kind !== undefined && kind !== request.kind) this.#unfit(otherKind(request, kind))
     else if (this.#cannotLose(open)) this.#mistake(toFrame(cannotLose(request.name)))
     else if (!this.#isOver) this.#open.add(open)
+    if (this.#open.has(open)) this.#inherit(open)
     if (request.kind === 'race') this.#beginRace(open, request.keys)
     return open.promise
   }
@@ -396,7 +406,7 @@ export class WorkflowRun {
       if (!isReaction(open)) return true
       // This may be one of many workers that goes on to its next job, so it does not wait for the later jobs of the others.
       if (!isShielded(open)) return !open.after!.some((step) => this.#open.has(step))
-      return !this.#hasOverdue && this.#stepsBeside(open).every(isReaction)
+      return !this.hasOverdue && this.#stepsBeside(open).every(isReaction)
     })
   }
 
@@ -707,14 +717,36 @@ export class WorkflowRun {
   #hasPlace(open: Open): boolean {
     if (open.request.kind !== 'step' || open.request.limit === undefined) return true
     if (this.#stored(open)?.dueAt === undefined) this.#put(open, { dueAt: this.#now })
-    open.place ??= this.#parts.services.places.claim(open.request.limit, () => this.wake())
-    return open.place.isGranted()
+    if (open.place !== undefined) return open.place.isGranted
+    const claimed = this.#parts.services.places.claim(open.request.limit, this.#head.key, open.request.name)
+    if (typeof claimed === 'number')
+      this.#put(open, { dueAt: this.#now + claimed }) // [bounded-slot-queues]
+    else this.#attend(open, claimed)
+    return false
+  }
+
+  #inherit(open: Open): void {
+    const { request } = open
+    const place = this.#inherited.find(({ step }) => step === request.name)
+    if (request.kind !== 'step' || !request.limit || !place?.isClaimOn(request.limit)) return
+    this.#inherited = this.#inherited.filter((other) => other !== place)
+    this.#attend(open, place)
+  }
+
+  #attend(open: Open, place: Place): void {
+    open.place = place
+    place.attend(() => this.wake())
+  }
+
+  #freeInherited(): void {
+    for (const place of this.#inherited) place.free()
+    this.#inherited = []
   }
 
   /** A step that has got its place and may not begin, as on a peer that leaves, must not hold up others. */
   #freeUnusedPlaces(): void {
     for (const open of this.#open) {
-      if (open.place?.isGranted() !== true) continue
+      if (open.place?.isGranted !== true) continue
       open.place.free()
       open.place = undefined
     }

@@ -24,7 +24,7 @@ export async function restateSleeper(
   if (side.baseOf(actor, kept) === undefined) return undefined
   const place = [journals.orderOf(written!.journal)!, written!.blocks.at(-1)!] as const
   const read = await deltasAfter(parts, { actor, incarnation }, written!, kept, cipher)
-  if (read?.tags?.wakeAt === undefined) return undefined
+  if (!read?.tags?.wakeAt) return undefined // At 0 it may have sends [pause-splits-no-work].
   const { tally: _, changedAt = place, ...tags } = read.tags
   const life = { incarnation, epoch: shard.epoch, sequence: written!.sequence + 1 }
   const head = { actor, ...life, kind: 'delta' } as const
