@@ -21,8 +21,13 @@ const WAITS = {
   slot: (flow: Workflow) => slot(flow, 'all'),
   'slot of many limits': (flow: Workflow, n: number) => slot(flow, `${Math.floor(n / 10)}`),
   'slot for a failure': (flow: Workflow) =>
-    flow.step('post', fail, { delayMs: HOUR, maxDelayMs: HOUR, limit: { name: 'all', perSecond: 20 } }),
-  retry: (flow: Workflow) => flow.step('post', fail, { delayMs: HOUR, maxDelayMs: HOUR }),
+    flow.step('post', fail, {
+      timeoutMs: 1000,
+      delayMs: HOUR,
+      maxDelayMs: HOUR,
+      limit: { name: 'all', perSecond: 20 },
+    }),
+  retry: (flow: Workflow) => flow.step('post', fail, { timeoutMs: 1000, delayMs: HOUR, maxDelayMs: HOUR }),
   sleep: (flow: Workflow) => flow.sleep('rest', HOUR),
   signal: (flow: Workflow) => flow.until('signal', () => undefined),
 }

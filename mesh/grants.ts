@@ -165,6 +165,7 @@ export const GRANTS = {
     // Running actors.
     transaction: HOSTS,
     culprit: HOSTS,
+    slot: HOSTS,
     workflows: HOSTS,
     actor: HOSTS,
     save: HOSTS,

@@ -774,7 +774,7 @@ export class Runtime {
       isOnDisk: (journal) => this.#parts.indexes.isOnDisk(journal),
       target: (key, bytes) => ({ ...this.#target(typeOfActor(key), nameOfActor(key)), init: bytes }),
       deliver: (call, over, waits) => this.#client.deliver(call, over, waits),
-      eraseLetters: (actor) => this.deadLetters.erase(actor),
+      eraseLetters: (actor, signal) => this.deadLetters.eraseSurely(actor, signal),
       reportUse: (...report) =>
         this.#client.call(
           this.#target(LIMITS_TYPE, shardOf(report[0].name)),

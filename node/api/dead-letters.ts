@@ -13,7 +13,7 @@ export interface DeadLetter extends ActorName {
   readonly kind: 'send' | 'alarm' | 'job' | 'workflow' | 'call' | 'change'
   readonly method: string
   readonly args: readonly unknown[]
-  /** The actor that sent or scheduled it; undefined if the app sent it, or for a job. */
+  /** The actor that sent or scheduled it; undefined if the app sent it, for a job, or if that actor was deleted. */
   readonly from: ActorName | undefined
   /** The ID of the alarm. */
   readonly alarm?: string
@@ -23,7 +23,7 @@ export interface DeadLetter extends ActorName {
   readonly workflow?: string
   /** The name of the consumer. A retry gives it the present state of the actor. */
   readonly consumer?: string
-  /** The name and the message of the last error, and its code. */
+  /** The name and the message of the last error, and its code. `ERASED`: its sender was deleted, and it cannot be retried. */
   readonly cause: string
   readonly code: string | undefined
   readonly attempts: number

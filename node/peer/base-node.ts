@@ -238,8 +238,7 @@ export abstract class BaseNode {
   async deleteType(type: string): Promise<void> {
     const name = this.#parts.runtime.typeName(type)
     refuseReserved(name)
-    await deleteType(this.#parts.driver, name)
-    await this.#parts.runtime.deadLetters.erase(name)
+    await deleteType(this.#parts.driver, this.#parts.runtime.deadLetters, name)
   }
   async migrate(type: string | ActorClass, options: MigrateOptions = {}): Promise<MigrationStatus> {
     const name = this.#parts.runtime.typeName(type)

@@ -123,7 +123,9 @@ test('[retry-keeps-order]: a retry runs only if no later send of its sender has 
   expect(await retry('e')).toEqual(['c', 'e'])
   await mesh.node.deleteActor('Order', 'one')
   await mesh.advance('10 minutes')
-  expect(await retry('c', 'e')).toEqual(['c', 'e'])
+  await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
+  await mesh.settle()
+  expect(await mesh.node.deadLetters()).toMatchObject([{ code: 'ERASED' }, { code: 'ERASED' }])
   expect(await sent()).toEqual(['y', 'a', 'b', 'd', 'f'])
 })
 

@@ -4,6 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
 import type { EraseOutcome } from '../../node/api/node.ts'
+import type { Workflow } from '../../node/api/workflow-types.ts'
 import { createTestMesh } from './index.ts'
 import { isOnDisks } from './mesh.ts'
 import type { PeerNode } from './peer-node.ts'
@@ -29,10 +30,34 @@ class Customer extends Actor<{ address: string }> {
   async tell(name: string, text: string) {
     await this.context.actor(Customer, name).send.refuse(text)
   }
+  /** Makes a letter of each kind. */
+  async failAtAll(text: string) {
+    this.schedule.after(0, this.refuse, text)
+    this.workflows.start('post', this._post, text)
+    await this.context.actor(Mailer, 'main').send.mail(text)
+  }
+  async _post(flow: Workflow, text: string) {
+    await flow.step('post', () => this.refuse(text), { attempts: 1, limit: { name: text, perSecond: 1 } })
+  }
+  async leave(text: string) {
+    await this.context.actor(Mailer, 'main').send.mail(text)
+    this.context.deleteSelf()
+  }
+  expire(text: string) {
+    this.schedule.after(1000, this.leave, text)
+  }
+}
+
+class Mailer extends Actor {
+  static readonly options: ActorOptions = { retry: { attempts: 2, delayMs: 10_000 } }
+  open() {}
+  mail(text: string) {
+    throw new Error(`no mailbox at ${text}`)
+  }
 }
 
 async function stage() {
-  const mesh = await createTestMesh({ peers: 3, actors: { Customer }, log: () => {} })
+  const mesh = await createTestMesh({ peers: 3, actors: { Customer, Mailer }, log: () => {} })
   onTestFinished(() => mesh.close())
   const peerOf = (n: number) => (mesh.peer(n) as PeerNode).peer
   const isInLogs = async (text: string): Promise<boolean> => {
@@ -116,16 +141,48 @@ test('an erasure needs no class, and keeps states and alarms for its return', as
   expect((await node.actorState(Customer, 'bob')).state).toEqual({ address: 'Abbey Road' })
 })
 
-test('a deletion removes the letters for its actor, but not its sends, nor those that failed to create another', async () => {
+test('a deletion removes the letters for its actor, but not those that failed to create another', async () => {
   const { mesh, node, ada, bob } = await stage()
-  await ada.tell('nobody', 'first')
+  await ada.note('Elm Street')
+  await bob.tell('nobody', 'first')
   await bob.tell('ada', ADDRESS)
   await mesh.advance('1 minute')
-  await ada.tell('nobody', 'last')
   await node.deleteActor(Customer, 'ada')
   await mesh.advance('1 minute')
-  expect((await node.deadLetters()).flatMap(({ args }) => args)).toEqual(['first', 'last'])
+  expect((await node.deadLetters()).flatMap(({ args }) => args)).toEqual(['first'])
 })
+
+test.each(['itself', 'an alarm', 'the admin', 'force', 'a retry under way', 'crashes', 'its type'])(
+  '[letters-go-with-actor], [limit-name-stays-here]: only stubs are left of an actor that is deleted: %s',
+  async (how) => {
+    const { mesh, node, ada, isInLogs } = await stage()
+    await mesh.actor(Mailer, 'main').open()
+    await ada.failAtAll(ADDRESS)
+    await mesh.advance('1 minute')
+    const letters = await node.deadLetters()
+    expect(letters.map(({ args }) => args)).toEqual([[ADDRESS], [ADDRESS], [ADDRESS]])
+    if (how === 'a retry under way') await node.retryDeadLetters(letters.map(({ id }) => id))
+    const hasLastSend = ['itself', 'an alarm', 'crashes'].includes(how)
+    if (hasLastSend) await (how === 'an alarm' ? ada.expire(ADDRESS) : ada.leave(ADDRESS))
+    else if (how !== 'its type') await node.deleteActor(Customer, 'ada', { force: how === 'force' })
+    else {
+      await mesh.deploy({ actors: { Mailer } })
+      await node.deleteType('Customer')
+    }
+    for (const peer of how === 'crashes' ? mesh.peers : []) {
+      await mesh.crash(peer)
+      await mesh.restart(peer)
+    }
+    await mesh.advance('1 minute')
+    expect(await node.erase()).toMatchObject({ done: true })
+    expect(await isInLogs(ADDRESS)).toBe(false)
+    const stubs = await node.deadLetters()
+    const stub = { type: 'Mailer', method: 'mail', code: 'ERASED', args: [], from: undefined }
+    expect(stubs).toMatchObject(hasLastSend ? [stub, stub] : [stub])
+    await node.retryDeadLetters([stubs[0]!.id], { force: true })
+    expect(await node.deadLetters()).toEqual(stubs)
+  },
+)
 
 test.each([0, 5000])(
   'a state is read without the records of other actors, after %i ms of rest',

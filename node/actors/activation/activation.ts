@@ -613,7 +613,7 @@ export class Activation {
     this.jobs.hook = services.waits(entry.key)
     await deliverLastSends(entry, log.now!, services.taskQueue, this.jobs.hook, signal)
     // Keep the dead letters of sends that failed to create the actor: they were never its data.
-    if (log.now!.absence !== 'discarding') await services.taskQueue.eraseLetters(entry.key)
+    if (log.now!.absence !== 'discarding') await services.taskQueue.eraseLetters(entry.key, signal)
     await log.writeTombstone(signal)
     this.jobs.report('')
     services.watches.of(entry.key)?.check()

@@ -52,11 +52,12 @@ export async function order(
           `${key} has no host that could deliver its last sends and write its tombstone. Start one, or give up those sends and the answers for repeats: "mesh delete --force ${key}" or { force: true }`,
           { executed: 'no' },
         )
+      await deadLetters.erase(key) // First, because nothing would repeat it after a crash.
       const dropped = await mesh.command(
         { kind: 'occupy', shard: key, epoch: shard.epoch, by: 'nothing' },
         timeoutMs,
       )
-      if (dropped.ok) return deadLetters.erase(key)
+      if (dropped.ok) return
     }
     if (hostsOf(mesh.registry!, target.type).length === 0)
       throw new BadInputError(
@@ -82,7 +83,7 @@ export async function order(
 }
 
 /** Without a class, the type's shards have no owner that could write tombstones. So they are dropped as a whole. */
-export async function deleteType(mesh: MeshHandle, type: string): Promise<void> {
+export async function deleteType(mesh: MeshHandle, deadLetters: DeadLetters, type: string): Promise<void> {
   checkHost(mesh, 'deleting a type')
   await mesh.catchUp()
   const hosts = hostsOf(mesh.registry!, type)
@@ -92,6 +93,7 @@ export async function deleteType(mesh: MeshHandle, type: string): Promise<void> 
     )
   const shards = [...mesh.registry!.shards.values()].filter(({ key }) => typeOfActor(key) === type)
   if (shards.length === 0) throw new BadInputError(`there are no actors of the type ${type}`)
+  await deadLetters.erase(type) // First, because nothing would repeat it after a crash.
   const results = await Promise.all(
     shards.map(({ key: shard, epoch }) => mesh.command({ kind: 'occupy', shard, epoch, by: 'nothing' })),
   )

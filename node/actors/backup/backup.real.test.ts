@@ -502,6 +502,13 @@ class Profile extends Actor<{ text: string }> {
   refuse(text: string): void {
     throw new Error(text)
   }
+  async tell(text: string): Promise<void> {
+    await this.context.actor(Profile, 'other').send.refuse(text)
+    this.workflows.start('post', this._post, text)
+  }
+  async _post(flow: Workflow, text: string): Promise<void> {
+    await flow.step('post', () => this.refuse(text), { attempts: 1, limit: { name: text, perSecond: 1 } })
+  }
 }
 
 test.each([false, true])(
@@ -523,6 +530,8 @@ test.each([false, true])(
     await node.actor(Profile, 'large').send.refuse(secret)
     await node.actor(Profile, 'other').send.refuse('stays')
     await vi.waitFor(async () => expect(await node.deadLetters()).toHaveLength(2), 10_000)
+    await node.actor(Profile, 'again').tell(secret)
+    await vi.waitFor(async () => expect(await node.deadLetters()).toHaveLength(4), 20_000)
     await node.erase() // puts the blocks into tables and blob files
     for (const name of ['keyed', 'again', 'stopped', 'large'])
       await node.deleteActor(Profile, name, { keepName: name === 'stopped' })
@@ -545,7 +554,7 @@ test.each([false, true])(
     await expect(restored.actor(Profile, 'stopped').set('')).rejects.toMatchObject({ code: 'ACTOR_DIED' })
     expect(await restored.hasActor(Profile, 'large')).toBe(false)
     expect((await restored.actorState(Profile, 'again')).state).toEqual({ text: 'new' })
-    expect(await restored.deadLetters()).toMatchObject([{ args: ['stays'] }])
+    expect(await restored.deadLetters()).toMatchObject([{ args: ['stays'] }, { code: 'ERASED' }])
   },
 )
 

@@ -1,13 +1,17 @@
 // Dead letters: sends, alarms, workflows and changes that have failed for good. One ordinary actor, whose class every peer has, keeps them for
-// the whole mesh. So they are as durable as any state, encrypted and in backups like it, and they outlive the actors that
+// the whole mesh. So they are as durable as any state, encrypted and in backups like it, and need none of the actors that
 // they are from. A retry is a send of that actor, which becomes a dead letter again if it fails.
 // The retry of a change is only noted here, where its consumer watches for it.
 //
 // The actor puts a sentence about its letters into the registry. So every peer can warn of them without waking it.
+//
+// - [letters-go-with-actor] A deletion removes the letters for its actor. Of those from it, a stub stays: it says that a send
+//   was lost, and has nothing of the sender but its type. The tombstone waits for that, so no crash can skip it.
 
 import { createHash } from 'node:crypto'
-import { encode } from '../../../checkpoint/records/codec.ts'
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
+import type { Origin } from '../../../checkpoint/records/task-queue.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
 import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { Actor, type ActorClass } from '../../api/actor.ts'
@@ -33,7 +37,7 @@ import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { checkHost, isHost } from '../../driver/rights.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { reportSend } from '../../ports/runtime-events.ts'
-import { Debounce, NO_LIMIT_MS, within } from '../../ports/timing.ts'
+import { Debounce, NO_LIMIT_MS, sleep, within } from '../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/client.ts'
 import { currentScope } from '../call/scope.ts'
 import { argumentsIn, makeTarget, NO_ARGUMENTS, type Target } from '../call/target.ts'
@@ -53,6 +57,7 @@ import {
   type BuiltInActor,
   CHANGED,
   DEAD_LETTERS_TYPE,
+  isReserved,
   RESOLVE_WORKFLOW,
 } from '../type/reserved.ts'
 import { DEFAULT_RETRY } from '../type/retry-policy.ts'
@@ -60,10 +65,14 @@ import { groupLetters } from './letter-groups.ts'
 
 /** Changes within this time share one command to the registry. */
 const NOTICE_MS = 100
-/** A deletion waits this long for the removal of its letters: longer than a failover of their actor takes. */
+/** A deletion waits this long for the new notice. Clocks differ by less. */
 const ERASE_MS = 5000
 /** So a consumer that fails for most changes cannot turn its feed into letters, nor take the room of all others. */
 const LETTERS_PER_CONSUMER = 1000
+/** The code of a stub [letters-go-with-actor]. */
+const ERASED = 'ERASED'
+/** The pause before a deletion asks again, after a refusal. */
+const ERASE_AGAIN_MS = 1000
 
 interface Letter extends FailedWork {
   readonly id: number
@@ -91,6 +100,8 @@ interface State {
   alarms: Map<string, number>
   /** By consumer and actor. */
   changes: Map<string, Map<ActorKey, ChangeLetter>>
+  /** By the IDs of their seeds, the retries that were under way when their actors were deleted. */
+  orphans?: Set<string>
 }
 
 interface Surroundings {
@@ -104,6 +115,21 @@ interface Surroundings {
 export const lettersIn = (state: object): Iterable<Letter> => (state as State).letters.values()
 
 const sizeOf = ({ args, init }: FailedWork): number => args.length + init.length
+
+/** [letters-go-with-actor]. The cause goes too, because errors quote arguments. */
+const stubOf = ({ origin: { from }, target, method, attempts, code }: FailedWork): FailedWork => ({
+  origin: {},
+  target,
+  method,
+  args: NO_ARGUMENTS,
+  init: NO_ARGUMENTS,
+  attempts,
+  cause: `this send of a deleted ${typeOfActor(from!)} has failed${code ? ` with ${code}` : ''}, and its arguments were erased with that actor. It can only be dropped. The log of the sender's host has the error`,
+  code: ERASED,
+})
+
+/** This class never runs in a worker, so it has the draft itself. */
+const ownTasks = (): TaskQueueDraft => currentScope()!.changing('send') as TaskQueueDraft
 
 class DeadLetterStore extends Actor<State> implements BuiltInActor {
   static readonly actorName = DEAD_LETTERS_TYPE
@@ -137,6 +163,10 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   keep(work: FailedWork): void {
     if (work.method === RESOLVE_WORKFLOW) return // The workflow has ended with its actor.
     const { state } = this
+    if (work.seed && state.orphans?.delete(work.seed.id)) {
+      if (work.origin.from !== work.target) this.keep(stubOf(work))
+      return
+    }
     const alarm = alarmOf(work)
     const before = alarm === undefined ? undefined : state.letters.get(state.alarms.get(alarm) ?? 0)
     if (before !== undefined) this.#remove(before)
@@ -206,7 +236,8 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   }
 
   retry(ids: readonly number[], force: boolean): void {
-    for (const letter of toRetry(this.#take(ids), force)) {
+    const whole = ids.filter((id) => this.state.letters.get(id)?.code !== ERASED)
+    for (const letter of toRetry(this.#take(whole), force)) {
       const { id, consumer, target: actor } = letter
       if (consumer === undefined) this.#send(letter)
       else this.state.changes.get(consumer)!.set(actor, { id, actor, isRetried: true })
@@ -226,19 +257,41 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.#note()
   }
 
-  /** Removes the letters for a deleted actor or type. Those from after `until` may be for the next incarnation. */
+  /** [letters-go-with-actor], for an actor or a type. Those from after `until` may be for the next incarnation. */
   async erase(deleted: string, until: number): Promise<void> {
     const isGone = (actor: ActorKey): boolean => actor === deleted || typeOfActor(actor) === deleted
     // The feed brings the deletion itself to the consumers.
     for (const changes of this.state.changes.values())
       for (const { actor, isRetried } of [...changes.values()])
         if (isRetried && isGone(actor)) changes.delete(actor)
-    const own = this.#all().filter(({ target, at }) => isGone(target) && at <= until)
+    // The mesh's own actors send on behalf of the app.
+    const isFrom = ({ from }: Origin = {}): boolean => from !== undefined && isGone(from) && !isReserved(from)
+    this.#noteOrphans(isFrom)
+    const own = this.#all().filter(
+      ({ origin, target, at }) => (isGone(target) || isFrom(origin)) && at <= until,
+    )
     if (own.length === 0) return
-    for (const letter of own) this.#remove(letter)
+    for (const letter of own) {
+      const { id, runs, at, target } = letter
+      if (isGone(target)) this.#remove(letter)
+      else {
+        this.state.bytes -= sizeOf(letter)
+        this.state.letters.set(id, { ...stubOf(letter), id, runs, at })
+      }
+    }
     this.#note()
     // The notice quotes a letter, and a backup may follow at once.
     await outside(() => within(this.#around.clock, this.#publish(), ERASE_MS, undefined))
+  }
+
+  /** A retry that fails again must not bring its letter back. Those that have ended are forgotten here. */
+  #noteOrphans(isFrom: (origin: Origin | undefined) => boolean): void {
+    const { state } = this
+    const orphans = [...ownTasks().sends()].flatMap((send) => {
+      const { origin, seed } = send.target === DEAD_LETTERS ? (decode(send.args) as [FailedWork])[0] : send
+      return seed && (isFrom(origin) || state.orphans?.has(seed.id)) ? seed.id : []
+    })
+    if (orphans.length > 0 || state.orphans?.size) state.orphans = new Set(orphans)
   }
 
   /** Retries the letters whose method was missing, if that boot has it: for example after a rollback. */
@@ -290,12 +343,10 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     later = {},
     how = 'retry',
   ): void {
-    // This class never runs in a worker, so it has the draft itself.
-    const taskQueue = currentScope()!.changing('send') as TaskQueueDraft
     const call = origin.workflow
       ? { method: RESOLVE_WORKFLOW, args: encode([how, ...origin.workflow]) }
       : { method, args }
-    taskQueue.add({
+    ownTasks().add({
       origin: snapshot(origin),
       seed: seed && { ...seed },
       target,
@@ -457,15 +508,26 @@ export class DeadLetters {
     if (ids.length > 0) await this.#call(how, [ids, options.force === true])
   }
 
-  /** Removes the letters for an actor or a type that is being deleted. If that takes long, it goes on in the background. */
+  /** [letters-go-with-actor], for an actor or a type that is about to go. Rejects if the letters are out of reach. */
   async erase(deleted: string): Promise<void> {
-    const { mesh, clock, logger } = this.#init
-    if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return
-    const erased = this.#call('erase', [deleted, clock.wall() + ERASE_MS], NO_LIMIT_MS).catch(
-      (err: unknown) =>
-        logger.warn({ deleted, err }, 'a deleted actor may still have dead letters: see "mesh dead-letters"'),
-    )
-    await within(clock, erased, ERASE_MS, undefined)
+    const { mesh, clock } = this.#init
+    if (mesh.registry?.shards.has(DEAD_LETTERS)) await this.#call('erase', [deleted, clock.wall() + ERASE_MS])
+  }
+
+  /** The same, for as long as it takes. Rejects only if the signal is aborted. */
+  async eraseSurely(deleted: ActorKey, signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#init
+    for (let failures = 0; ; failures++) {
+      signal.throwIfAborted()
+      try {
+        return await this.erase(deleted)
+      } catch (err) {
+        signal.throwIfAborted()
+        if (failures === 0)
+          logger.warn({ deleted, err }, 'a deletion waits until the dead letters can be reached')
+        await sleep(clock, ERASE_AGAIN_MS)
+      }
+    }
   }
 
   /** A send of the app has failed. The mesh keeps it, or the log says that it is lost. */

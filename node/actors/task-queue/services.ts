@@ -32,8 +32,8 @@ export interface TaskQueueServices {
   readonly deadLetter: (n: number, work: FailedWork) => TaskQueueChange
   /** The change that removes the dead letter of the workflow with that key, or of the call with that name. */
   readonly withdrawLetter: (n: number, key: string) => TaskQueueChange
-  /** Removes the dead letters for an actor that is being deleted. Never rejects. */
-  readonly eraseLetters: (actor: ActorKey) => Promise<void>
+  /** [letters-go-with-actor]. Rejects only if the signal is aborted. */
+  readonly eraseLetters: (actor: ActorKey, signal: AbortSignal) => Promise<void>
   readonly places: StepPlaces
   readonly sleepers: Sleepers
   /** The actor's shard has lost a host, and has not run steadily since. */

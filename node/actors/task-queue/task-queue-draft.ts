@@ -102,6 +102,11 @@ export class TaskQueueDraft {
     this.add({ target: key, incarnation: 0, method, args, init, seed, ...traceForLater() })
   }
 
+  /** Those from before this call. */
+  sends(): Iterable<SendEntry> {
+    return this.#init.taskQueue.sends()
+  }
+
   /** Adds a send in any form that a task queue can hold. Throws TaskQueueFullError. */
   add(entry: Omit<SendEntry, 'n'>): void {
     const { taskQueue, info, take } = this.#init
