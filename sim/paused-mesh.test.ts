@@ -98,10 +98,17 @@ class Note extends Actor<{ text: string }> {
 class Restore extends AppRun {
   readonly #whilePaused: (run: Restore) => Promise<void>
 
-  constructor(size: number, whilePaused: (run: Restore) => Promise<void>) {
+  constructor(size: number, whilePaused: (run: Restore) => Promise<void>, actorBytes = 2 ** 30) {
     const peers = ['a', 'b', 'c'].slice(0, size).map(peerId)
     const settings = { tickMs: 100, leaveTimeoutMs: 3000, shards: 4, journalMaxBlocks: 40 }
-    super({ seed: 1, random: seededRandom(1), trace: undefined, peers, limits: { idleMs: 1000 }, settings })
+    super({
+      seed: 1,
+      random: seededRandom(1),
+      trace: undefined,
+      peers,
+      limits: { idleMs: 1000, actorBytes },
+      settings,
+    })
     this.#whilePaused = whilePaused
     onTestFinished(() => this.end())
   }
@@ -197,6 +204,11 @@ test('[pause-splits-no-work]: a send arrives, and a job runs if somebody asks fo
     await run.pause(1000)
     expect(outside.splice(0)).toEqual(['job of yearly'])
   }).play()
+})
+
+test('[pause-splits-no-work]: so does the send of an actor that has slept for lack of memory', async () => {
+  const look = async (run: Restore) => expect(await run.call('Account', 'shop', 'balance')).toBe(11)
+  await new Restore(1, look, 1).play()
 })
 
 test.each([

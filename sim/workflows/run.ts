@@ -61,7 +61,11 @@ class WorkflowsRun extends AppRun {
 
   constructor(seed: number, trace: Shown['trace']) {
     const random = seededRandom(~seed)
-    const limits = { idleMs: pick(random, [0, 40, 300]), ...(isChained(seed) && { smallBytes: 0 }) }
+    const limits = {
+      idleMs: pick(random, [0, 40, 300]),
+      ...(isChained(seed) && { smallBytes: 0 }),
+      ...(seed % 3 === 0 && { actorBytes: 1 }),
+    }
     // The shorter time cuts slow steps off.
     const settings = { tickMs: 100, leaveTimeoutMs: pick(random, [600, 3000]) }
     super({ seed, random, trace, peers: PEERS, limits, settings, wire: false })

@@ -1,12 +1,13 @@
 // The notice in the registry. testnet/in-process/dead-letters.test.ts has what an app sees.
 
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 
 class Mailer extends Actor {
   static readonly options = { retry: { attempts: 1 } }
+  open(): void {}
   mail(): void {
     throw new Error('503')
   }
@@ -24,4 +25,21 @@ test('of the objects that were passivated before they published, the last one ha
     await mesh.clock.run(10)
     expect(peer.registry?.shards.get(DEAD_LETTERS)?.notices?.[0]?.text).toMatch(/^5 dead letters/)
   }
+})
+
+test('[letters-go-with-actor]: a deletion that could not reach the letters erases them after a crash', async () => {
+  const mesh = runtimeMesh()
+  const { runtime } = await mesh.add('a', [Mailer])
+  const letters = () => mesh.await(mesh.node('a').runtime.deadLetters.list())
+  await mesh.await(runtime.ref(Mailer, 'main').open())
+  await mesh.await(runtime.ref(Mailer, 'main').send.mail())
+  await mesh.clock.run(1000)
+  vi.spyOn(runtime.deadLetters, 'erase').mockRejectedValue(new Error('out of reach'))
+  runtime.delete('Mailer', 'main').catch(() => {})
+  await mesh.clock.run(20_000)
+  expect(await letters()).toHaveLength(1)
+  mesh.crash('a')
+  await mesh.restart('a')
+  await mesh.clock.run(5000)
+  expect(await letters()).toEqual([])
 })
