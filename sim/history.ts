@@ -112,6 +112,7 @@ export class LedgerHistory {
    * letters. The other checks find entries that took effect twice.
    */
   checkOwed(final: ReadonlyMap<string, Listed>, kind: Owed['kind'], letters: readonly DeadLetter[]): void {
+    const stubs = new Set(letters.filter(({ code }) => code === 'ERASED' && kind === 'send'))
     for (const owed of this.#owed) {
       if (owed.kind !== kind || owed.needs.some((actor) => this.lives.mayHaveEnded(actor))) continue
       if (this.lives.wasDropped(owed.by)) continue
@@ -121,14 +122,20 @@ export class LedgerHistory {
       if (own.length > 1 || own.some(({ runs }) => runs > 1))
         this.wrong.push(`${owed.what} became a dead letter twice`)
       // Only these fail by themselves. A `relay` does if, in both attempts, the ledger that it calls is waiting for it.
-      const isKept = own.some(
-        ({ method, code }) =>
+      const mayFail = ({ method, code, cause }: DeadLetter): boolean => {
+        const has = (wanted: string): boolean =>
+          code === 'ERASED' ? cause.includes(wanted) : code === wanted
+        return (
           method === 'addIfLucky' ||
-          (code === 'BAD_INPUT' && this.#early.has(rootOf(owed.what))) ||
-          (method === 'relay' && code === 'REENTRANT_CALL'),
-      )
-      if (!isKept && !final.get(owed.to)?.tokens.includes(owed.what))
-        this.wrong.push(`${owed.by} owes ${owed.to} the ${kind} ${owed.what}, and nothing is left of it`)
+          (has('BAD_INPUT') && this.#early.has(rootOf(owed.what))) ||
+          (method === 'relay' && has('REENTRANT_CALL'))
+        )
+      }
+      if (own.some(mayFail) || final.get(owed.to)?.tokens.includes(owed.what)) continue
+      // A stub has no token, so each accounts for one send of a deleted actor [letters-go-with-actor].
+      const stub = stubs.values().find((each) => `${each.type}/${each.name}` === owed.to && mayFail(each))
+      if (stub !== undefined && this.lives.mayHaveEnded(owed.by)) stubs.delete(stub)
+      else this.wrong.push(`${owed.by} owes ${owed.to} the ${kind} ${owed.what}, and nothing is left of it`)
     }
   }
 

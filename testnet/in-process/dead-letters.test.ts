@@ -125,7 +125,7 @@ test('[retry-keeps-order]: a retry runs only if no later send of its sender has 
   await mesh.advance('10 minutes')
   await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
   await mesh.settle()
-  expect(await mesh.node.deadLetters()).toMatchObject([{ code: 'ERASED' }, { code: 'ERASED' }])
+  expect(await mesh.node.deadLetters()).toMatchObject(Array(3).fill({ code: 'ERASED' }))
   expect(await sent()).toEqual(['y', 'a', 'b', 'd', 'f'])
 })
 

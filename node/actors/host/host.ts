@@ -266,7 +266,7 @@ export class Host {
   /** Numbers of waiting sends, of alarms, and of overdue ones. An actor that is not loaded yet counts with one alarm. */
   get taskQueue(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
     let { sends } = this.#init.taskQueue.sleepers
-    let alarms = 0
+    let alarms = this.#wakeQueue.size
     let late = 0
     // An alarm that waits for a resume is not late.
     const lateBefore = this.#init.mesh.registry?.isPaused

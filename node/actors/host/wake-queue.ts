@@ -32,6 +32,10 @@ export class WakeQueue {
     this.#passivator = passivator
   }
 
+  /** The number of actors that wait for their start. */
+  get size(): number {
+    return this.#waiting.size
+  }
   get hasWaiting(): boolean {
     return this.#waiting.size > 0 && !this.#stopped
   }
