@@ -63,6 +63,11 @@ export type Lookup =
 type Result = Uint8Array | (() => Uint8Array)
 const bytesOf = (result: Result): Uint8Array => (typeof result === 'function' ? result() : result)
 
+/** A smaller payload weighs about as much as the call around it, so the limits on the number of calls cover it. */
+export const LARGE_PAYLOAD_BYTES = 8 * 1024
+const largeBytesOf = (result: Result | undefined): number =>
+  typeof result === 'object' && result.length >= LARGE_PAYLOAD_BYTES ? result.length : 0
+
 interface Entry {
   readonly n: number
   readonly path: string
@@ -75,6 +80,8 @@ interface Caller {
   all: number
   /** Only for an actor: the highest number among its sends that the state contains. */
   sent: number
+  /** Of its large results. */
+  bytes: number
   readonly entries: Map<number | string, Entry>
   /** The nested calls among the entries, by number and route. Made on demand. */
   siblings?: Map<number, Map<string, SiblingCalls>>
@@ -114,13 +121,14 @@ function addSibling(caller: Caller, n: number, path: string): void {
 export class CallTable {
   readonly #callers = new Map<CallerId, Caller>()
   #changes = 0
+  #bytes = 0
 
   static from(data: CallTableData): CallTable {
     const table = new CallTable()
     for (const [boot, own, all, entries, sent = 0] of data) {
-      const caller: Caller = { own, all, sent, entries: new Map() }
+      const caller: Caller = { own, all, sent, bytes: 0, entries: new Map() }
       for (const [n, path, result, sequence] of entries) {
-        caller.entries.set(entryKey({ n, path }), { n, path, result, sequence })
+        table.#put(caller, { n, path, result, sequence })
         if (path !== '') addSibling(caller, n, path)
       }
       table.#callers.set(boot, caller)
@@ -166,6 +174,11 @@ export class CallTable {
     return this.#callers.size
   }
 
+  /** The bytes of the large results of one caller, or of all. */
+  largeBytes(caller?: CallerId): number {
+    return caller === undefined ? this.#bytes : (this.#callers.get(caller)?.bytes ?? 0)
+  }
+
   lookup(id: CallId): Lookup {
     const caller = this.#callers.get(id.caller)
     if (caller === undefined) return { kind: 'new' }
@@ -191,7 +204,7 @@ export class CallTable {
     this.raise(call.caller, call.lowWaterMarks)
     const { n, path } = call
     const result = typeof call.result === 'function' ? call.result : kept(call.result)
-    this.#caller(call.caller).entries.set(entryKey(call), { n, path, result, sequence })
+    this.#put(this.#caller(call.caller), { n, path, result, sequence })
     this.#changes++
     if (path !== '') return addSibling(this.#caller(call.caller), n, path)
     if (isBoot(call.caller)) return
@@ -214,7 +227,7 @@ export class CallTable {
     caller.own = Math.max(caller.own, lowWaterMarks.own)
     caller.all = Math.max(caller.all, lowWaterMarks.all)
     for (const [key, entry] of caller.entries) {
-      if (entry.n < (entry.path === '' ? caller.own : caller.all)) caller.entries.delete(key)
+      if (entry.n < (entry.path === '' ? caller.own : caller.all)) this.#remove(caller, key)
     }
     if (caller.siblings) for (const n of caller.siblings.keys()) if (n < caller.all) caller.siblings.delete(n)
   }
@@ -226,27 +239,48 @@ export class CallTable {
 
   /** Removes callers that are over according to the committed registry [keep-result-until-confirmed]. */
   forget(isGone: (caller: CallerId) => boolean): void {
-    for (const caller of this.#callers.keys())
-      if (isGone(caller) && this.#callers.delete(caller)) this.#changes++
+    for (const [id, { bytes }] of this.#callers) {
+      if (!isGone(id)) continue
+      this.#callers.delete(id)
+      this.#bytes -= bytes
+      this.#changes++
+    }
   }
 
   /** See erased.ts. */
   erase(upTo: number): boolean {
     let hasErased = false
-    for (const { entries } of this.#callers.values())
-      for (const [key, entry] of entries) {
+    for (const caller of this.#callers.values())
+      for (const entry of caller.entries.values()) {
         if (entry.sequence > upTo) continue
         const result = bytesOf(entry.result)
         hasErased ||= erased(result) !== result
-        entries.set(key, { ...entry, result: erased(result) })
+        this.#put(caller, { ...entry, result: erased(result) })
       }
     return hasErased
+  }
+
+  #put(caller: Caller, entry: Entry): void {
+    const key = entryKey(entry)
+    this.#count(caller, key, entry.result)
+    caller.entries.set(key, entry)
+  }
+
+  #remove(caller: Caller, key: number | string): void {
+    this.#count(caller, key, undefined)
+    caller.entries.delete(key)
+  }
+
+  #count(caller: Caller, key: number | string, next: Result | undefined): void {
+    const growth = largeBytesOf(next) - (caller.bytes && largeBytesOf(caller.entries.get(key)?.result))
+    caller.bytes += growth
+    this.#bytes += growth
   }
 
   #caller(id: CallerId): Caller {
     const known = this.#callers.get(id)
     if (known !== undefined) return known
-    const caller: Caller = { own: 0, all: 0, sent: 0, entries: new Map() }
+    const caller: Caller = { own: 0, all: 0, sent: 0, bytes: 0, entries: new Map() }
     this.#callers.set(id, caller)
     return caller
   }

@@ -13,7 +13,7 @@ import { bytes, flag, list, number, object, text, tuple } from '../shapes.ts'
 import { erased } from './erased.ts'
 import { kept } from './kept.ts'
 
-/** The memory of all answers of one actor. */
+/** The memory of all answers of one actor, unless its host has less. */
 export const MAX_ANSWER_BYTES = 256 * 1024 * 1024
 /** The memory of an answer besides its result. */
 const ANSWER_BYTES = 512
@@ -129,11 +129,15 @@ export class KeyTable {
    * [key-expires-by-time], [owner-gets-a-share]. A call gets the room of the answers that it confirms. `unfinished`: the
    * calls in the task queue, which are sure of an entry.
    */
-  hasRoom({ name, floor }: CallKey, unfinished: readonly { readonly key: CallKey | undefined }[]): boolean {
+  hasRoom(
+    { name, floor }: CallKey,
+    unfinished: readonly { readonly key: CallKey | undefined }[],
+    mostBytes = MAX_ANSWER_BYTES,
+  ): boolean {
     const answers = this.#lines.get(name)?.[3] ?? []
     const confirmed = answers.filter((answer) => answer[0] < floor)
     const freed = bytesOf(confirmed)
-    const [freeBytes, freeCalls] = [MAX_ANSWER_BYTES - this.#bytes + freed, MAX_OPEN - unfinished.length]
+    const [freeBytes, freeCalls] = [mostBytes - this.#bytes + freed, MAX_OPEN - unfinished.length]
     if (freeBytes <= 0 || freeCalls <= 0 || answers.length - confirmed.length >= MAX_OPEN) return false
     const owner = ownerIn(name)
     if (owner === '') return true

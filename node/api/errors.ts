@@ -93,8 +93,8 @@ export class MailboxFullError extends MeshError {
 /** This peer or the actor's host has more calls than it can answer: call again after a pause, or wait for answers. */
 export class OverloadedError extends MeshError {
   override name = 'OverloadedError'
-  constructor(message: string) {
-    super('OVERLOADED', message, { executed: 'no' })
+  constructor(message: string, executed: Executed = 'no') {
+    super('OVERLOADED', message, { executed })
   }
 }
 
@@ -128,7 +128,7 @@ export class KeyReusedError extends MeshError {
   }
 }
 
-/** The actor's 256 MiB for idempotency keys and sessions are full, or the share of their `keyOwner`. It takes new ones as old ones expire. */
+/** The actor's memory for idempotency keys and sessions is full, or the share of their `keyOwner`. It takes new ones as old ones expire. */
 export class TooManyKeysError extends MeshError {
   override name = 'TooManyKeysError'
   constructor(message: string) {

@@ -24,7 +24,6 @@ import {
   MeshError,
   MeshUnavailableError,
 } from '../api/errors.ts'
-import { defaultLimits } from '../limits/runtime-limits.ts'
 import { realClock } from '../ports/real-world.ts'
 import { NO_LIMIT_MS, sleep } from '../ports/timing.ts'
 import type { TraceHeaders } from '../ports/tracing.ts'
@@ -91,6 +90,7 @@ export class Forwarder {
   /** Is called for a new holder, and when {@link isSilent} changes. */
   readonly listeners = new Set<() => void>()
   readonly #dataDir: string
+  readonly #mostWeight: number
   readonly #open = new Set<Open>()
   /** The caller is filled in when a call is sent. */
   readonly #numbers = new CallNumbers({ boot: '' as BootId })
@@ -106,7 +106,9 @@ export class Forwarder {
   /** Set by {@link shut}, and resolved by {@link close}. */
   #shut: PromiseWithResolvers<void> | undefined
 
-  constructor(dataDir: string) {
+  /** `mostWeight`: of the unanswered calls and sends. */
+  constructor(dataDir: string, mostWeight: number) {
+    this.#mostWeight = mostWeight
     this.#dataDir = dataDir
   }
 
@@ -189,7 +191,7 @@ export class Forwarder {
     if (this.#shut && isNewWork && !this.#isClosed) await this.#shut.promise
     if (this.#isClosed) throw nodeClosed('no')
     if (signal?.aborted) throw cancelled(what, signal, 'no')
-    if (weight > 0 && this.#weight >= defaultLimits.pendingBytes) {
+    if (weight > 0 && this.#weight >= this.#mostWeight) {
       await sleep(realClock, REFUSAL_PAUSE_MS)
       throw tooManyCalls(this.#weight)
     }

@@ -40,6 +40,7 @@ import type { ActorStatus } from '../api/status.ts'
 import type { TransactionOptions, TransactionWork } from '../api/transactions.ts'
 import type { Watch } from '../api/watch.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
+import { memoryBudget } from '../limits/memory-budget.ts'
 import { defaultLimits, weightOfCall } from '../limits/runtime-limits.ts'
 import { serveMetrics } from '../ops/metrics/server.ts'
 import { checkOptions } from '../peer/checked-options.ts'
@@ -47,7 +48,7 @@ import { HolderLock } from '../peer/directory/holder-lock.ts'
 import type { Node } from '../peer/node.ts'
 import { guardedListener } from '../peer/node-events.ts'
 import { meshErrorOf } from '../peer/transport-errors.ts'
-import { realClock, realPause } from '../ports/real-world.ts'
+import { realClock, realMemoryLimits, realPause } from '../ports/real-world.ts'
 import { tracing } from '../ports/tracing.ts'
 import { ROUTE, routeOf, type StreamRoute } from '../web/http/streams.ts'
 import { type Channel, ChannelClosed } from './channel.ts'
@@ -120,7 +121,8 @@ class ProcessNode {
 
   private constructor(options: NodeOptions) {
     this.dataDir = resolve(options.dataDir)
-    const [forwarder, makeRef] = [new Forwarder(this.dataDir), this.#makeRef]
+    const { limits } = memoryBudget(Number(options.memoryBytes) || undefined, realMemoryLimits())
+    const [forwarder, makeRef] = [new Forwarder(this.dataDir, limits.pendingBytes), this.#makeRef]
     this.#forwarder = forwarder
     this.#holders = { forwarder, makeRef, peer: () => this.#tenancy.peer }
     this.#forTenancy = {

@@ -28,7 +28,14 @@ export interface MemoryBudget {
   readonly bytes: number
   readonly limits: Pick<
     RuntimeLimits,
-    'actorBytes' | 'crowd' | 'pendingBytes' | 'readBytes' | 'cacheBytes' | 'recordBytes'
+    | 'actorBytes'
+    | 'crowd'
+    | 'pendingBytes'
+    | 'keyBytes'
+    | 'watchBytes'
+    | 'readBytes'
+    | 'cacheBytes'
+    | 'recordBytes'
   >
   /** The size of a memtable. The databases in `store/`, `index/` and `rows/` have up to two each. */
   readonly writeBufferBytes: number
@@ -51,6 +58,8 @@ export function memoryBudget(
       crowd: granted === undefined ? CROWD : Number.POSITIVE_INFINITY,
       pendingBytes: part(1 / 8, defaultLimits.pendingBytes),
       readBytes: part(1 / 64, defaultLimits.readBytes),
+      keyBytes: part(1 / 8, defaultLimits.keyBytes),
+      watchBytes: part(1 / 16, defaultLimits.watchBytes),
       cacheBytes: part(1 / 64, defaultLimits.cacheBytes),
       recordBytes: part(1 / 32, defaultLimits.recordBytes),
     },

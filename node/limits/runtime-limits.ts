@@ -1,5 +1,6 @@
 // The limits of an actor runtime, each with its unit and its reason.
 
+import { MAX_ANSWER_BYTES } from '../../checkpoint/records/key-table.ts'
 import { PIECE_BYTES } from '../../checkpoint/records/pieces.ts'
 
 export interface RuntimeLimits {
@@ -7,10 +8,14 @@ export interface RuntimeLimits {
   readonly mailboxLimit: number
   /** The weight of the app's unanswered calls. More are refused, because they would fill the memory. See {@link weightOfCall}. */
   readonly pendingBytes: number
+  /** For the idempotency keys and sessions of one actor. More are refused. */
+  readonly keyBytes: number
   /** For the rows that queries are reading at one time, and again for the states. Further ones wait. */
   readonly readBytes: number
   /** Different watches per actor. Each of them runs after every change. */
   readonly watchLimit: number
+  /** The encoded values and inputs of all watches at a host. Beyond that, the largest ones end. */
+  readonly watchBytes: number
   /** Encoded size of a call's arguments, of its result and of its change, which must fit into one frame. */
   readonly maxBytes: number
   /** An actor is passivated after this time without a call, unless its type says otherwise. 0: never. */
@@ -35,9 +40,11 @@ export const defaultLimits: RuntimeLimits = {
   mailboxLimit: 10_000,
   // More than 100,000 small calls, which a mesh answers within seconds.
   pendingBytes: 256 * 1024 * 1024,
+  keyBytes: MAX_ANSWER_BYTES,
   // More at a time would only wait for the threads of the store.
   readBytes: 32 * 1024 * 1024,
   watchLimit: 10_000,
+  watchBytes: 512 * 1024 * 1024,
   maxBytes: 64 * 1024 * 1024,
   // A thousand times the cost of loading the actor again, and short enough that memory follows the actors in use.
   idleMs: 10 * 60_000,

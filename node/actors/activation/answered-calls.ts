@@ -2,7 +2,7 @@
 // contains [exactly-once-in-state], and calls that changed nothing and left no record [cache-unwritten-answers].
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import { type CallId, CallTable } from '../../../checkpoint/records/call-table.ts'
+import { type CallId, CallTable, LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { isErased } from '../../../checkpoint/records/erased.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
@@ -66,15 +66,23 @@ export class AnsweredCalls {
     const { unrecorded } = this.#log
     const own = answer.kind === 'result' ? { ...answer, result: kept(answer.result) } : answer
     const { caller, n, path } = attemptOf(frame)
-    unrecorded.settle(
-      { caller, n, path, lowWaterMarks: frame.lowWaterMarks, result: () => encode(own) },
-      base,
-    )
+    const result = payloadOf(own) < LARGE_PAYLOAD_BYTES ? () => encode(own) : encode(own) // So the table can weigh it.
+    unrecorded.settle({ caller, n, path, lowWaterMarks: frame.lowWaterMarks, result }, base)
     if (unrecorded.callers < this.#sweepAt) return
     unrecorded.forget(this.#isGone)
     this.#sweepAt = Math.max(MIN_CALLERS_TO_SWEEP, 2 * unrecorded.callers)
   }
 }
+
+/** About the bytes of an answer. */
+export function payloadOf(answer: Answer): number {
+  if (answer.kind === 'error') return encode(answer.error).length
+  return answer.kind === 'result' ? answer.result.length : 0
+}
+
+/** The bytes of the large answers that an actor remembers for one caller, or for all. */
+export const rememberedBytes = ({ calls, unrecorded }: ActorLog, caller?: CallerId): number =>
+  calls.largeBytes(caller) + (unrecorded?.largeBytes(caller) ?? 0)
 
 export interface Remembered {
   readonly answer: Answer

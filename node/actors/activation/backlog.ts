@@ -3,8 +3,12 @@
 // - [shed-only-app-calls] Only calls from apps are refused for waiting. Refusing those of a method would waste the work
 //   that it has done.
 // - [bounded-backlog] The unanswered calls of all actors have a limit in bytes. An actor without calls still gets one,
-//   so that actors that hang cannot shut out the others.
+//   so that actors that hang cannot shut out the others. For large calls, that exception has a limit, too. A call counts with
+//   all that it holds: its arguments, an answer that waits for a quorum, and the changes under a transaction's lock.
+// - [large-answers-are-bounded] A tiny call can have a large answer, which stays in memory until its caller confirms it. So a
+//   method that has given one does not run while the backlog is full, or while its actor holds many for that caller.
 
+import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { OverloadedError } from '../../api/errors.ts'
 import { type RuntimeLimits, weightOfCall } from '../../limits/runtime-limits.ts'
@@ -14,6 +18,8 @@ import { type Answer, type CallFrame, refusal } from '../messages/frames.ts'
 
 /** With fewer unanswered calls, a long wait means a slow method, and no overload. */
 const FEW_CALLS = 500
+/** The share beyond the limit for the large calls of actors that have no other. */
+const RESERVE = 0.25
 
 let overloaded: Answer | undefined
 /** The same for all calls, because making an error costs more than most calls do. */
@@ -25,6 +31,14 @@ export function overloadedAnswer(): Answer {
   )
   return overloaded
 }
+
+/** [large-answers-are-bounded] */
+export const tooManyAnswers = ({ actor, method }: CallFrame): Answer =>
+  refusal(
+    new OverloadedError(
+      `${actor}.${method} has large results, and its host holds too many that their callers have yet to confirm. Make fewer such calls at a time and within one method, or return less. The results of methods in readOnly need no confirmation`,
+    ),
+  )
 
 /** The unanswered calls of all actors of one host. */
 export class Backlog {
@@ -49,6 +63,16 @@ export class Backlog {
   /** [bounded-backlog] */
   get isFull(): boolean {
     return this.#bytes >= this.#mostBytes
+  }
+
+  /** [bounded-backlog], for the only call of its actor. */
+  isFullFor(bytes: number): boolean {
+    return bytes >= LARGE_PAYLOAD_BYTES && this.#bytes >= this.#mostBytes * (1 + RESERVE)
+  }
+
+  /** Counts further bytes for a call, or fewer. */
+  grow(bytes: number): void {
+    this.#bytes += bytes
   }
 
   /** The actors with unanswered calls. They are usually few of those that are awake. */

@@ -37,7 +37,15 @@ import {
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { CONFLICT, type Failure, fatal, TransactionCalls } from '../transaction/calls.ts'
 import { OF_APP } from '../transaction/coordinator.ts'
-import { ATTEMPT_MS, aborted, cannotTakePart, NESTED_SHARE, VOTING_MS } from '../transaction/limits.ts'
+import {
+  ATTEMPT_MS,
+  aborted,
+  cannotTakePart,
+  HELD_PER_CHANGE,
+  hostIsFull,
+  NESTED_SHARE,
+  VOTING_MS,
+} from '../transaction/limits.ts'
 import { isStandIn } from '../type/actor-entry.ts'
 import { CREATE, DELETE, LOCK } from '../type/reserved.ts'
 import { mayCreate } from './absent.ts'
@@ -237,7 +245,7 @@ export class Branch {
 
   /** Runs the call on the tentative state, and adds its change to that. Resolves with undefined if the attempt has failed. */
   async perform(job: Job, calls: TransactionCalls, deadline: number): Promise<Outcome | undefined> {
-    const { entry, log, taskQueue, execution } = this.#parts
+    const { entry, log, taskQueue, execution, jobs, services } = this.#parts
     const { changes } = this
     const { frame, alarm } = job
     this.#runs.set(job, calls)
@@ -255,7 +263,10 @@ export class Branch {
       const done = outcome && 'result' in outcome && !calls.failure ? outcome : undefined
       if (done && draft && (done.patches || draft.changes.length > 0 || (log.absence && !changes.exists))) {
         if (calls.attempt.isReadOnly) throw changedByRead(calls.attempt, entry.key, frame.method)
+        const bytes = done.patches?.length ?? 0
+        if (services.backlog.isFullFor(bytes + this.#turn.heldBytes)) throw hostIsFull(entry.key)
         changes.add(frame, done.patches, draft.changes)
+        jobs.addBytes(this.#turn, HELD_PER_CHANGE * bytes)
         writes = 1
       }
     } catch (error) {

@@ -4,6 +4,7 @@
 // - [first-success-creates] An actor exists from the record of its first call that returns. If that call throws, the
 //   provisional actor is deleted with all that `onActivate` did, and only the answer stays.
 
+import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { PreparedEntry, TaskQueue, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
@@ -36,8 +37,8 @@ import { listsOf, type TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { changesAlarms, changesWorkflows } from '../task-queue/task-queue-runner.ts'
 import type { TransactionCalls } from '../transaction/calls.ts'
 import { aborted } from '../transaction/limits.ts'
-import { CREATE, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
-import type { AnsweredCalls } from './answered-calls.ts'
+import { CREATE, isForRuntime, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
+import { type AnsweredCalls, payloadOf, rememberedBytes } from './answered-calls.ts'
 import { isFromTaskQueue, isSend, kindOf } from './callers.ts'
 import type { Ending, EnteredCalls } from './entered-calls.ts'
 import { diskFullAnswer, growthBy, mayGrow, permitFor, RECORD_BYTES, shrinks } from './full-disk.ts'
@@ -127,6 +128,8 @@ export class Execution {
   #running = 0
   #writing = 0
   #spoiled = false
+  /** The methods that have given a large answer. Made on demand. */
+  #largeMethods: Set<string> | undefined
   /** By how much the state has shrunk while space was short. */
   #freedBytes = 0
   /** Made on demand. */
@@ -166,6 +169,17 @@ export class Execution {
     if (!this.#spoiled) return
     await renew()
     this.#spoiled = false
+  }
+
+  /** [large-answers-are-bounded]. Work that has begun, or that no caller would repeat, always runs. */
+  lacksRoomFor(job: Job): boolean {
+    const { method, id, system, transaction } = job.frame
+    if (!this.#largeMethods?.has(method)) return false
+    if (system || transaction || !hasCaller(job) || isSend(id) || this.#hasEntered(job)) return false
+    const { log, info, jobs, services } = this.#init
+    if (isForRuntime(info.name)) return false
+    if (services.backlog.isFull && jobs.size > 1) return true
+    return !info.readOnly.has(method) && rememberedBytes(log, id.caller) >= services.limits.pendingBytes / 4
   }
 
   /** A failure ends only this call, and the next one runs [failure-ends-one-call]. */
@@ -781,6 +795,11 @@ export class Execution {
 
   #answer(job: Job, answer: Answer, gate: Gate): void {
     const { jobs, gate: output } = this.#init
+    const bytes = payloadOf(answer)
+    if (bytes >= LARGE_PAYLOAD_BYTES) {
+      jobs.addBytes(job, bytes)
+      this.#largeMethods = (this.#largeMethods ?? new Set<string>()).add(job.frame.method)
+    }
     const charged = job.costMs > 0 ? { ...answer, costMs: job.costMs } : answer
     output.answer(charged, gate, (final) => jobs.answer(job, final))
   }

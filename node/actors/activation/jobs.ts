@@ -67,6 +67,8 @@ export interface Job {
   runsSince: number | undefined
   /** The whole milliseconds that its method ran before it returned or awaited. */
   costMs: number
+  /** What it has in the backlog beside its arguments. */
+  heldBytes: number
   /** Its change is in the log. */
   isRecorded: boolean
   /** Its method has ended with a result. */
@@ -234,6 +236,7 @@ export class Jobs {
       isQueued: false,
       runsSince: undefined,
       costMs: 0,
+      heldBytes: 0,
       isRecorded: false,
     }
     this.#jobs ??= new Map()
@@ -245,6 +248,13 @@ export class Jobs {
       for (const other of this.#twinsOf(job)) other.deadline = Math.max(other.deadline, job.deadline)
     }
     return job
+  }
+
+  /** Counts the bytes in the backlog until the job ends [bounded-backlog]. */
+  addBytes(job: Job, bytes: number): void {
+    if (!this.has(job)) return
+    job.heldBytes += bytes
+    this.#services.backlog.grow(bytes)
   }
 
   /** The calls here with that key, or that number of a session. */
@@ -295,7 +305,8 @@ export class Jobs {
   /** Makes room for a new call, or returns its refusal. */
   #admit(frame: CallFrame): Answer | undefined {
     const { backlog } = this.#services
-    const isFull = backlog.isFull && this.size > 0 // [bounded-backlog]: actors that hang must not shut out the idle ones
+    // [bounded-backlog]: actors that hang must not shut out the idle ones.
+    const isFull = this.size > 0 ? backlog.isFull : backlog.isFullFor(frame.args.length)
     if (isSend(frame.id)) {
       if (isFull) return { kind: 'retry', why: 'its host is overloaded' }
     } else {
@@ -446,6 +457,7 @@ export class Jobs {
     if (this.size === 1) this.#jobs = undefined
     else this.#jobs!.delete(job.name)
     this.#services.backlog.remove(job.frame)
+    this.#services.backlog.grow(-job.heldBytes)
     const { key } = job.frame
     if (key !== undefined)
       this.#setWithKey(

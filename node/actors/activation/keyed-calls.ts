@@ -64,10 +64,16 @@ export function answerByKey(
 }
 
 /** The refusal of a new write for whose key there is no room. */
-export function ifNoRoom({ log, info }: LiveActorInit, frame: CallFrame, key: CallKey): Answer | undefined {
+export function ifNoRoom(
+  { log, info, services }: LiveActorInit,
+  frame: CallFrame,
+  key: CallKey,
+): Answer | undefined {
   if (info.readOnly.has(frame.method)) return undefined
   log.keys ??= new KeyTable()
-  return log.keys.hasRoom(key, [...log.taskQueue.calls()]) ? undefined : tooMany(frame)
+  return log.keys.hasRoom(key, [...log.taskQueue.calls()], services.limits.keyBytes)
+    ? undefined
+    : tooMany(frame)
 }
 
 /** Undefined if the call is new. `wall`: milliseconds. */

@@ -55,6 +55,7 @@ import {
   rememberedAnswer,
   storedError,
 } from './answered-calls.ts'
+import { tooManyAnswers } from './backlog.ts'
 import type { Branch } from './branch.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
 import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from './drain.ts'
@@ -602,6 +603,7 @@ export class LiveActor {
       const refused = this.#entered.entryOf(frame) ? undefined : ifNoRoom(this.#init, frame, frame.key)
       if (refused !== undefined) return answerWith(refused)
     }
+    if (this.#execution.lacksRoomFor(job)) return answerWith(tooManyAnswers(frame))
     const mayUndo =
       log.taskQueue.callCount > 0 && job.alarm === undefined && (frame.ofStep || isSend(frame.id))
     const why = mayUndo || isFromTaskQueue(frame.id) ? this.#entered.obstacleOf(frame) : undefined

@@ -77,6 +77,12 @@ export const tooManyCalls = (bytes: number): OverloadedError =>
     `this peer makes more calls and sends than the mesh answers, and has refused this one. The unanswered ones take ${Math.round(bytes / 2 ** 20)} MiB. Call again after a pause, or wait for answers before you make more calls`,
   )
 
+export const tooManyNestedCalls = (bytes: number, executed: Executed): OverloadedError =>
+  new OverloadedError(
+    `the methods on this peer have ${Math.round(bytes / 2 ** 20)} MiB of unanswered calls, so this one was refused. Await some calls before you make more, or give them smaller arguments`,
+    executed,
+  )
+
 export function retriesUsedUp({ key }: Target, retries: number, lost: string): ActorUnavailableError {
   const why = `${lost}, and this call may be retried only ${retries} time(s)`
   const message = `${key} was lost during the call: ${why}. The method may have run, so look at its state before you call it again, or raise maxRetries`

@@ -2,6 +2,7 @@
 // belong to the root call they serve).
 
 import { isBytes, isError } from '../../../checkpoint/realms.ts'
+import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
@@ -26,7 +27,7 @@ import type { Query } from '../messages/watch-frames.ts'
 import { checkDurability } from '../type/durability.ts'
 import { CONSUMERS_TYPE, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
-import { about, cancelled, tooDeep, tooManyCalls } from './call-errors.ts'
+import { about, cancelled, tooDeep, tooManyCalls, tooManyNestedCalls } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
 import { goesToNextHolder, takeForwarded } from './forwarded.ts'
@@ -71,6 +72,8 @@ export class Client {
   #isShut = false
   /** The weight of the app's unanswered calls and sends. */
   #pendingBytes = 0
+  /** That of the calls which methods have made, also while they wait at the output gate. */
+  #nestedBytes = 0
 
   constructor(services: CallServices, limits: RuntimeLimits) {
     this.#services = services
@@ -175,17 +178,22 @@ export class Client {
             (error: unknown) => Promise.reject(about(target.key, error)),
           )
       const prepared = this.#prepare(scope, how, target, method, args, options)
+      if (scope !== undefined && this.#isFullForNested(prepared)) return this.#refuseNested(scope, prepared)
+      const weight = scope === undefined ? 0 : weightOfCall(prepared.args)
       const span =
         how === 'call' && target.type !== LIMITS_TYPE && !prepared.forwarded
           ? tracing.tracer?.call({ type: target.type, method })
           : undefined
       const call = span === undefined ? prepared : { ...prepared, trace: span.headers }
+      this.#nestedBytes += weight
       return new Promise((resolve, reject) => {
         const done = (result: Result): void => {
+          this.#nestedBytes -= weight
           span?.end(undefined)
           resolve(result)
         }
         const failed = (error: unknown): void => {
+          this.#nestedBytes -= weight
           span?.end(typeOfError(error))
           reject(about(target.key, error))
         }
@@ -316,6 +324,22 @@ export class Client {
   #isFull({ target, timeoutMs }: OutgoingCallInit): boolean {
     if (isForRuntime(target.type)) return false
     return this.#pendingBytes >= this.#limits.pendingBytes || this.#window.refuses(target.key, timeoutMs)
+  }
+
+  /** Small calls have more room, so that one method with large ones does not fail all others. */
+  #isFullForNested({ target, args, system }: OutgoingCallInit): boolean {
+    const mostBytes = this.#limits.pendingBytes * (args.length < LARGE_PAYLOAD_BYTES ? 2 : 1)
+    return this.#nestedBytes >= mostBytes && !system && !isForRuntime(target.type)
+  }
+
+  /** Like the refusal by a host. The call takes its position, so that the later ones have the same IDs in a rerun. */
+  #refuseNested(scope: CallScope, init: OutgoingCallInit): Promise<never> {
+    const calls = scope.transaction ? undefined : scope.calls
+    const error = tooManyNestedCalls(this.#nestedBytes, executedBefore(scope))
+    calls?.begin(init)
+    calls?.failed(init, error, undefined)
+    const refusal = about(init.target.key, error)
+    return sleep(this.#services.clock, REFUSAL_PAUSE_MS).then(() => Promise.reject(refusal))
   }
 
   /** Resolves with the error. */

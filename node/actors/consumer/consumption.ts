@@ -142,7 +142,7 @@ export class Consumption {
       const retried = this.#pass ? undefined : this.#retriedLetters()
       if (isRetry) await this.#retry(nextRetry!)
       else if (nextBatch.length > 0) await this.#handle(nextBatch)
-      else if (retried?.length) await this.#takeLetters(retried)
+      else if (retried?.length && !pending.isFull) await this.#takeLetters(retried)
       else if (this.#read.behindSince !== undefined && !pending.isFull) await this.#readBatch()
       else if (dueInMs > 0) await this.#rest(Math.min(dueInMs, REST_MS))
     }
@@ -237,8 +237,15 @@ export class Consumption {
   async #takeLetters(letters: readonly ChangeLetter[]): Promise<void> {
     const before = { ...this.#read, behindSince: this.#init.clock.wall() }
     const changes = this.#reader.present(letters.map(({ actor }) => actor))
-    for await (const change of changes) this.#pending.add(change, before)
-    for (const { id } of letters) this.#taken.add(id)
+    let [bytes, taken] = [0, letters.length]
+    for await (const read of changes) {
+      this.#pending.add(read, before)
+      bytes += read.bytes
+      if (bytes < BATCH_BYTES) continue
+      taken = 1 + letters.findIndex(({ actor }) => nameOfActor(actor) === read.change.name)
+      break
+    }
+    for (const { id } of letters.slice(0, taken)) this.#taken.add(id)
   }
 
   async #withdraw(names: readonly string[]): Promise<void> {

@@ -1,12 +1,12 @@
 // Calls that are early, because their callers know a newer registry than this peer. They wait until the registry here
-// has caught up, for a limited time and in a limited number.
+// has caught up, for a limited time and within a limit in bytes.
 
+import { weightOfCall } from '../../limits/runtime-limits.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { CallFrame, Reply } from '../messages/frames.ts'
 
 /** A connected peer catches up within a heartbeat. This leaves room for a change of head. */
 const HOLD_MS = 2000
-const MAX_CALLS = 10_000
 
 interface EarlyCall {
   readonly frame: CallFrame
@@ -16,25 +16,29 @@ interface EarlyCall {
 
 export class EarlyCalls {
   readonly #clock: Clock
+  readonly #mostBytes: number
+  #bytes = 0
   #calls = new Map<string, EarlyCall>()
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, mostBytes: number) {
+    this.#mostBytes = mostBytes
     this.#clock = clock
   }
 
   hold(frame: CallFrame, reply: Reply): void {
     const why = 'its host does not know the actor yet'
-    if (this.#calls.size >= MAX_CALLS) {
+    if (this.#bytes >= this.#mostBytes) {
       reply({ kind: 'retry', why })
       return
     }
     const key = frame.token
-    this.#calls.get(key)?.timer.cancel()
+    this.drop(key)
     const timer = this.#clock.setTimer(HOLD_MS, () => {
-      this.#calls.delete(key)
+      this.drop(key)
       reply({ kind: 'retry', why })
     })
     this.#calls.set(key, { frame, reply, timer })
+    this.#bytes += weightOfCall(frame.args)
   }
 
   has(token: string): boolean {
@@ -42,7 +46,10 @@ export class EarlyCalls {
   }
 
   drop(token: string): void {
-    this.#calls.get(token)?.timer.cancel()
+    const call = this.#calls.get(token)
+    if (call === undefined) return
+    call.timer.cancel()
+    this.#bytes -= weightOfCall(call.frame.args)
     this.#calls.delete(token)
   }
 
@@ -50,6 +57,7 @@ export class EarlyCalls {
   release(again: (frame: CallFrame, reply: Reply) => void): void {
     const calls = this.#calls
     this.#calls = new Map()
+    this.#bytes = 0
     for (const { frame, reply, timer } of calls.values()) {
       timer.cancel()
       again(frame, reply)

@@ -119,7 +119,7 @@ export class Host {
     this.#residents = residents
     this.#activations = residents.awake
     this.#standIns = new StandIns(init)
-    this.#early = new EarlyCalls(init.clock)
+    this.#early = new EarlyCalls(init.clock, init.limits.pendingBytes / 4)
     const uses = new Uses(init.mesh, () => residents.running())
     this.#compactor = new Compactor(init, compactionWriter, uses)
     this.#inspector = new Inspector({ ...init, evacuate: (journal) => evacuate(init, journal) })

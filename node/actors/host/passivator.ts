@@ -7,6 +7,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { ACTOR_BYTES } from '../../limits/runtime-limits.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { Activation, ActivationUse } from '../activation/activation.ts'
+import { rememberedBytes } from '../activation/answered-calls.ts'
 import { keptBytesOf } from '../activation/kept-entries.ts'
 import { Lru } from '../storage/read/lru.ts'
 import type { HostParts } from './residents.ts'
@@ -42,7 +43,8 @@ function weightOf({ info, live, log: { now: log } }: Activation): number {
   const { bytes, keys, taskQueue } = log
   const stored = (keys?.bytes ?? 0) + taskQueue.bytes + taskQueue.size * TASK_BYTES
   const running = (live?.taskQueue.lines ?? 0) * LINE_BYTES + (live?.workflows?.size ?? 0) * RUN_BYTES
-  return fixed + stored + running + keptBytesOf(log) + bytes * DECODED * (info.ownState ? 2 : 1)
+  const cached = rememberedBytes(log) + keptBytesOf(log)
+  return fixed + stored + running + cached + bytes * DECODED * (info.ownState ? 2 : 1)
 }
 
 export class Passivator implements ActivationUse {

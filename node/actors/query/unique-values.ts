@@ -7,13 +7,14 @@
 // - [lowest-name-goes-first] An actor that sees the intent of a lower name withdraws all of its own, until that one is gone.
 //   Only a row makes a change fail, so a rival that gives up takes nothing from the others.
 
+import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { Able } from '../../../mesh/capabilities.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { Ballot } from '../../../mesh/log-types.ts'
 import { compareBallots } from '../../../mesh/logs/ballot.ts'
 import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
-import { IndexNotReadyError, MeshUnavailableError, TakenError } from '../../api/errors.ts'
+import { IndexNotReadyError, MeshUnavailableError, OverloadedError, TakenError } from '../../api/errors.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import type { AddedKeys, Claimant, EndClaim } from '../activation/services.ts'
 import {
@@ -55,22 +56,42 @@ const notInTime = (actor: ActorKey, last: Obstacle | undefined): Error =>
     { executed: 'no' },
   )
 
+/** About the memory of a claimed key beside its text: its intent, and its place in requests and rulings. */
+const KEY_BYTES = 512
+
+const bytesOf = (added: readonly AddedKeys[]): number =>
+  added.flatMap(({ keys }) => keys).reduce((sum, key) => sum + KEY_BYTES + 2 * key.length, 0)
+
+const tooManyClaims = (actor: ActorKey): Error =>
+  new OverloadedError(
+    `${actor} takes many unique values, and its host is checking too many others. Nothing was changed: make fewer such changes at a time`,
+  )
+
 export class UniqueValues {
   readonly #parts: QueryParts
   readonly #claims = new Map<string, Claims>()
+  /** Of the claims that are being checked. */
+  #bytes = 0
 
   constructor(parts: QueryParts) {
     this.#parts = parts
     parts.mesh.answer(INTENTS, (asked) => this.#intents(asked))
   }
 
-  /** Rejects with TakenError, IndexNotReadyError, or with MeshUnavailableError once it is not wanted any more. */
+  /** Rejects with TakenError, IndexNotReadyError, OverloadedError, or with MeshUnavailableError once it is not wanted any more. */
   async claim(actor: ActorKey, added: readonly AddedKeys[], claimant: Claimant): Promise<EndClaim> {
-    const { clock, logger } = this.#parts
+    const { clock, logger, limits } = this.#parts
     const since = clock.now()
     let withdraw: (() => void) | undefined
     let obstacle: Obstacle | undefined
     let hasWarned = false
+    const bytes = bytesOf(added)
+    while (bytes >= LARGE_PAYLOAD_BYTES && this.#bytes >= limits.pendingBytes / 2) {
+      if (!claimant.isPatient) throw tooManyClaims(actor)
+      await sleep(clock, LOOK_MS)
+      if (!claimant.isWanted()) throw notInTime(actor, undefined)
+    }
+    this.#bytes += bytes
     try {
       for (const pause = new Backoff(...RETRY_MS); ; await sleep(clock, pause.next())) {
         if (obstacle === undefined || obstacle.kind === 'higher rival') withdraw ??= this.#note(actor, added)
@@ -95,6 +116,8 @@ export class UniqueValues {
     } catch (error) {
       withdraw?.()
       throw error
+    } finally {
+      this.#bytes -= bytes
     }
   }
 

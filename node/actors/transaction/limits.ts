@@ -19,6 +19,8 @@ export const NESTED_SHARE = 0.95
 export const MOST_ACTORS = 256
 /** A prepared change is a part of each snapshot's tables, which are encoded in one go. */
 export const MOST_CHANGE_BYTES = 8 * 1024 * 1024
+/** Until the commit, a change is in memory so many times: encoded, in its record, and in the next state. */
+export const HELD_PER_CHANGE = 3
 
 const IN_PIECES = 'Do the work in several transactions, for example in the steps of a workflow'
 
@@ -35,6 +37,11 @@ export const tooManyActors = (): Error =>
 export const changesTooMuch = (actor: ActorKey): Error =>
   new TransactionLimitError(
     `the transaction changes more than ${MOST_CHANGE_BYTES} bytes of ${actor}, so nothing was changed. ${IN_PIECES}`,
+  )
+
+export const hostIsFull = (actor: ActorKey): Error =>
+  new TransactionLimitError(
+    `the host of ${actor} has no memory left for the changes of open transactions, so nothing was changed. ${IN_PIECES}, and run fewer of them at a time`,
   )
 
 export const notInTime = (obstacle: ActorKey | undefined): Error =>

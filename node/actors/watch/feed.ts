@@ -1,6 +1,7 @@
 // The results of one method with one list of arguments, at the actor's host. All peers that watch it share them.
 
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { growthOf } from '../../../checkpoint/records/growth.ts'
 import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
@@ -86,6 +87,11 @@ export class Feed implements Query {
   trace: TraceHeaders | undefined
   /** How long the last run took, with comparing and encoding its result. */
   ranMs = 0
+  /** About the encoded size of the newest value. */
+  bytes = 0
+  /** The same when it was last known exactly. */
+  #measured = 0
+  readonly #resized: (feed: Feed) => void
   /** The newest result, which may not be durable yet. */
   newest: Result | undefined
   /** The newest durable one. */
@@ -98,7 +104,13 @@ export class Feed implements Query {
   /** What the last run has read, if that is known. */
   #reads: Place | undefined
 
-  constructor({ method, args, depth }: Query, limits: FeedLimits, isAbsent: boolean) {
+  constructor(
+    { method, args, depth }: Query,
+    limits: FeedLimits,
+    isAbsent: boolean,
+    resized: (feed: Feed) => void,
+  ) {
+    this.#resized = resized
     this.depth = depth
     this.#isAbsent = isAbsent
     this.method = method
@@ -130,6 +142,7 @@ export class Feed implements Query {
     if (!isEncoded) this.#returned = { value, copy: copy.hold(), record }
     this.#reads = done.reads
     if (edition !== this.#edition) this.newest = { edition, record }
+    this.#resized(this)
   }
 
   /** The method has thrown. For the input of a live query, that is a value [input-outlasts-errors]. */
@@ -138,6 +151,8 @@ export class Feed implements Query {
     this.release()
     this.#reads = undefined
     this.newest = { edition: new Edition({ value: { error } satisfies InputValue }), record }
+    this.#measure(encode(error))
+    this.#resized(this)
   }
 
   /** Ends its watches. */
@@ -158,6 +173,8 @@ export class Feed implements Query {
     this.release()
     this.#reads = undefined
     this.#edition?.forget()
+    this.bytes = 0
+    this.#resized(this)
   }
 
   get #edition(): Edition | undefined {
@@ -168,10 +185,22 @@ export class Feed implements Query {
     const { makeRef } = this.#limits
     const last = this.#edition
     if (last?.content === undefined)
-      return new Edition({ value: decodeUser(this.#within(encodeUser(value, 'result')), makeRef) })
+      return new Edition({
+        value: decodeUser(this.#measure(this.#within(encodeUser(value, 'result'))), makeRef),
+      })
     const before = (this.#returned ?? last.content).value
     const patch = difference(before, value)
-    return patch === undefined ? last : last.followedBy(this.#encoded(before, patch), makeRef)
+    if (patch === undefined) return last
+    const next = last.followedBy(this.#encoded(before, patch), makeRef)
+    this.bytes += growthOf(before, patch)
+    // The errors of these estimates would add up.
+    if (Math.abs(this.bytes - this.#measured) > this.#measured / 2) this.#measure(encode(next.content!.value))
+    return next
+  }
+
+  #measure(value: Uint8Array): Uint8Array {
+    this.bytes = this.#measured = value.length
+    return value
   }
 
   #encoded(before: unknown, patch: Patch): Uint8Array {

@@ -18,6 +18,7 @@ import type { ActorEntry } from '../type/actor-entry.ts'
 import type { FeedLimits } from './feed.ts'
 import { NOBODY } from './presence.ts'
 import type { ReadingParts } from './reading.ts'
+import { WatchMemory } from './watch-memory.ts'
 import { type Stream, type Watchable, WatchedActor } from './watched-actor.ts'
 
 /** The heartbeat interval. All watches share one quorum confirmation. A watcher stays `live` if it misses one beat. */
@@ -39,6 +40,7 @@ export interface HostedWatchesInit extends FeedLimits, ReadingParts {
   readonly clock: Clock
   /** The most distinct watches of one actor, and also the most presences. */
   readonly watchLimit: number
+  readonly watchBytes: number
   /** Resolves with the actor's entry, or why the watcher has to try again. Rejects if the method cannot be watched. */
   readonly admit: (frame: WatchFrame) => Promise<ActorEntry | string>
   readonly watchable: (entry: ActorEntry) => Watchable
@@ -55,10 +57,12 @@ export class HostedWatches {
   /** By token: the newest frames of the streams whose actors are being looked for. */
   readonly #waiting = new Map<string, WatchFrame>()
   readonly #beats: Debounce
+  readonly #memory: WatchMemory
   #numbers = 0
 
   constructor(init: HostedWatchesInit) {
     this.#init = init
+    this.#memory = new WatchMemory(init.watchBytes)
     this.#beats = new Debounce(init.clock, BEAT_MS, () => this.#beat())
   }
 
@@ -139,6 +143,7 @@ export class HostedWatches {
       ...this.#init,
       entry,
       actor: this.#init.watchable(entry),
+      memory: this.#memory,
       nextNumber: () => ++this.#numbers,
       ended: (stream) => this.#ended(stream),
     })

@@ -59,14 +59,24 @@ export interface QueryOwner extends ReadingParts {
   readonly show: (feed: Feed, askedMs: number) => void
   readonly charge: (feed: Feed, ms: number) => void
   readonly liveChanged: (feed: Feed) => void
+  /** {@link LiveQuery.inputBytes} has changed. */
+  readonly resized: (feed: Feed) => void
+}
+
+interface Held extends HeldInput {
+  readonly user: InputUser
+  /** What it adds to {@link LiveQuery.inputBytes}. */
+  bytes: number
 }
 
 export class LiveQuery {
   /** Until then, the passes of its actor run it. */
   isDetached = false
+  /** The outcomes of its inputs. Queries that share one count an equal part each. */
+  inputBytes = 0
   readonly #feed: Feed
   readonly #owner: QueryOwner
-  readonly #held = new Map<string, HeldInput & { readonly user: InputUser }>()
+  readonly #held = new Map<string, Held>()
   /** Those who wait for a fresh value, and for whom no confirmation has succeeded yet. */
   readonly #asks: (() => void)[] = []
   readonly #interrupt: Signal
@@ -142,6 +152,7 @@ export class LiveQuery {
   }
 
   beat(): void {
+    this.#weigh(this.#held.values()) // Others may have joined or left its inputs.
     const shares = this.#held.values().reduce((sum, { input }) => sum + 1 / input.users.size, 0)
     if (shares > 0) this.#owner.charge(this.#feed, shares * INPUT_COST_MS.beat)
     // The input for which it waits may be away for long, and after a change the method may not need it any more.
@@ -267,6 +278,7 @@ export class LiveQuery {
     const user: InputUser = {
       changed: () => {
         if (this.#outcomes!.get(source.key) !== undefined) this.#changed() // [only-read-inputs-count]
+        this.#weigh([held])
       },
       liveChanged: () => this.#owner.liveChanged(this.#feed),
       pay: (ms) => this.#pay(ms),
@@ -276,15 +288,26 @@ export class LiveQuery {
       await input.fresh(user)
       held.joining = undefined
     })
-    const held: HeldInput & { readonly user: InputUser } = { input, user, joining }
+    const held: Held = { input, user, joining, bytes: 0 }
     this.#held.set(source.key, held)
     return held
   }
 
+  #weigh(some: Iterable<Held>): void {
+    for (const held of some) {
+      const { outcome, users } = held.input
+      const bytes = Math.ceil((outcome?.bytes.length ?? 0) / users.size)
+      this.inputBytes += bytes - held.bytes
+      held.bytes = bytes
+    }
+    this.#owner.resized(this.#feed)
+  }
+
   #dropUnless(stays: (key: string) => boolean): void {
-    for (const [key, { input, user }] of this.#held) {
+    for (const [key, { input, user, bytes }] of this.#held) {
       if (stays(key)) continue
       this.#held.delete(key)
+      this.inputBytes -= bytes
       input.leave(user)
     }
   }

@@ -19,6 +19,7 @@
 
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import type { BootId } from '../../../mesh/ids.ts'
+import { OverloadedError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { sleep } from '../../ports/timing.ts'
@@ -39,6 +40,7 @@ import { Edition, Feed, type FeedLimits } from './feed.ts'
 import { LiveQuery, PASS_MS, type QueryOwner, type WatchWork } from './live-query.ts'
 import { Attendance } from './presence.ts'
 import type { ReadingParts } from './reading.ts'
+import type { WatchMemory } from './watch-memory.ts'
 
 /** A smaller cost gets no update of its own, and waits for the next beat. */
 const NOTABLE_COST_MS = 10
@@ -99,6 +101,7 @@ export interface WatchedActorInit extends FeedLimits, ReadingParts {
   readonly entry: ActorEntry
   readonly actor: Watchable
   readonly clock: Clock
+  readonly memory: WatchMemory
   readonly nextNumber: () => number
   /** Called for each stream that ends. */
   readonly ended: (stream: Stream) => void
@@ -110,6 +113,11 @@ export const NOT_HERE = 'it is not served by that peer at the moment'
 const NO_VALUE = new Edition('')
 
 const costOf = ({ costMs }: Stream) => costMs > 0 && { costUs: Math.ceil(costMs * 1000) }
+
+const takesTooMuch = (title: string, bytes: number): Error =>
+  new OverloadedError(
+    `the watches at the host of ${title} have filled their share of its memory, and this one was among the largest, with ${bytes} bytes in its value and inputs. Watch less at a time, let watchers share equal arguments, or raise memoryBytes`,
+  )
 
 export class WatchedActor {
   readonly entry: ActorEntry
@@ -145,6 +153,7 @@ export class WatchedActor {
       confirm: () => this.#confirm(),
       show: (feed, askedMs) => this.#show(feed, 0, askedMs),
       charge: (feed, ms) => this.#charge(feed, ms),
+      resized: (feed) => this.#weigh(feed),
       liveChanged: (feed) => void this.#prove([...(this.#streams.get(feed) ?? [])]),
     }
   }
@@ -176,7 +185,7 @@ export class WatchedActor {
     const key = keyOfQuery(frame)
     let feed = this.#feeds.get(key)
     if (feed === undefined || feed.hasFailed) {
-      feed = new Feed(frame, this.#init, isStandIn(this.entry))
+      feed = new Feed(frame, this.#init, isStandIn(this.entry), this.#owner.resized)
       feed.isSuspect = frame.isSuspect === true
       feed.trace = frame.trace
       this.#feeds.set(key, feed)
@@ -217,6 +226,7 @@ export class WatchedActor {
       const key = keyOfQuery(feed)
       if (this.#feeds.get(key) === feed) this.#feeds.delete(key)
       this.#streams.delete(feed)
+      this.#init.memory.delete(feed)
       this.#stale.delete(feed)
       this.#queries.get(feed)?.stop()
       this.#queries.delete(feed)
@@ -317,6 +327,18 @@ export class WatchedActor {
     stream.underWay = update
     stream.proven = undefined
     stream.send(update)
+  }
+
+  #weigh(feed: Feed): void {
+    const query = this.#queries.get(feed)
+    if (query === undefined) return
+    const [own, { inputBytes }] = [feed.args.length + feed.bytes, query]
+    this.#init.memory.set(feed, own, inputBytes, () => {
+      const error = toFrame(takesTooMuch(`${this.entry.key}.${feed.method}`, own + inputBytes))
+      feed.fail(error, 0) // A running pass still has the feed, and would keep its value.
+      feed.shown = undefined
+      for (const stream of [...this.#streams.get(feed)!]) this.#end(stream, error)
+    })
   }
 
   #all(): readonly Stream[] {
