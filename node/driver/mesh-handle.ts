@@ -119,7 +119,7 @@ export interface MeshHandle extends Stoppable {
   /** Answers that request from now on. If `handler` throws, the asker gets the message. */
   answer<Body, Answer>(
     request: RequestType<Body, Answer>,
-    handler: (body: Body) => Answer | Promise<Answer>,
+    handler: (body: Body, from: PeerId) => Answer | Promise<Answer>,
   ): void
   /**
    * Asks a peer once, which may be this one. Rejects with {@link SilentPeer}, or with an error whose message says why

@@ -67,12 +67,12 @@ export class Requests implements Pick<MeshHandle, 'answer' | 'ask'> {
 
   answer<Body, Answer>(
     request: RequestType<Body, Answer>,
-    handler: (body: Body) => Answer | Promise<Answer>,
+    handler: (body: Body, from: PeerId) => Answer | Promise<Answer>,
   ): void {
     this.#handlers.set(request.kind, async (body, from) => {
       this.#checkRole(from, request.kind)
       try {
-        return await handler(request.body(body))
+        return await handler(request.body(body), from)
       } finally {
         this.#checkRole(from, request.kind) // [role-holds-until-answer]
       }

@@ -95,9 +95,12 @@ test('[large-pages-take-turns]: few are read at a time, and a quiet watch keeps 
   await mesh.await(pages)
 
   const watch = words.watch({ limit: 2 })
-  const page = await mesh.await(watch.fresh())
+  const shown: unknown[] = []
+  watch.subscribe(({ hasValue, value, error }) => hasValue && shown.push(error ?? value?.rows.length))
   await mesh.clock.run(70_000)
-  expect(await mesh.await(watch.fresh())).toBe(page)
+  await mesh.await(runtime.ref(Note, 'n').write(TEXT, 1))
+  await mesh.clock.run(1000)
+  expect(shown).toEqual([2, 1])
   watch.close()
 })
 

@@ -73,7 +73,7 @@ export class Client {
   /** The weight of the app's unanswered calls and sends. */
   #pendingBytes = 0
   /** That of the calls which methods have made, also while they wait at the output gate. */
-  #nestedBytes = 0
+  #knownNested = { boot: '', bytes: 0 }
 
   constructor(services: CallServices, limits: RuntimeLimits) {
     this.#services = services
@@ -185,15 +185,16 @@ export class Client {
           ? tracing.tracer?.call({ type: target.type, method })
           : undefined
       const call = span === undefined ? prepared : { ...prepared, trace: span.headers }
-      this.#nestedBytes += weight
+      const nested = this.#nested
+      nested.bytes += weight
       return new Promise((resolve, reject) => {
         const done = (result: Result): void => {
-          this.#nestedBytes -= weight
+          nested.bytes -= weight
           span?.end(undefined)
           resolve(result)
         }
         const failed = (error: unknown): void => {
-          this.#nestedBytes -= weight
+          nested.bytes -= weight
           span?.end(typeOfError(error))
           reject(about(target.key, error))
         }
@@ -326,16 +327,23 @@ export class Client {
     return this.#pendingBytes >= this.#limits.pendingBytes || this.#window.refuses(target.key, timeoutMs)
   }
 
+  /** Each boot counts anew, because the calls at the gates of a fenced one never end. */
+  get #nested(): { bytes: number } {
+    const { boot } = this.#services.mesh
+    if (this.#knownNested.boot !== boot) this.#knownNested = { boot, bytes: 0 }
+    return this.#knownNested
+  }
+
   /** Small calls have more room, so that one method with large ones does not fail all others. */
   #isFullForNested({ target, args, system }: OutgoingCallInit): boolean {
     const mostBytes = this.#limits.pendingBytes * (args.length < LARGE_PAYLOAD_BYTES ? 2 : 1)
-    return this.#nestedBytes >= mostBytes && !system && !isForRuntime(target.type)
+    return this.#nested.bytes >= mostBytes && !system && !isForRuntime(target.type)
   }
 
   /** Like the refusal by a host. The call takes its position, so that the later ones have the same IDs in a rerun. */
   #refuseNested(scope: CallScope, init: OutgoingCallInit): Promise<never> {
     const calls = scope.transaction ? undefined : scope.calls
-    const error = tooManyNestedCalls(this.#nestedBytes, executedBefore(scope))
+    const error = tooManyNestedCalls(this.#nested.bytes, executedBefore(scope))
     calls?.begin(init)
     calls?.failed(init, error, undefined)
     const refusal = about(init.target.key, error)

@@ -14,7 +14,7 @@ import type { Place } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { JournalEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import { SilentPeer } from '../../driver/mesh-handle.ts'
-import { Signal } from '../../ports/timing.ts'
+import { Backoff, Signal, sleep } from '../../ports/timing.ts'
 import {
   type Cut,
   type Mention,
@@ -40,7 +40,7 @@ import {
   reachOf,
 } from './cursor.ts'
 import { type Latest, openStates, scan } from './feed-service.ts'
-import { ANSWER_MS, type QueryParts } from './parts.ts'
+import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
 
 /** Large states take long to load, so the time-out doubles after each miss, up to this. */
 const STATES_MOST_MS = 60_000
@@ -197,7 +197,18 @@ export class ChangeFeed {
     this.#statesMs = ANSWER_MS
   }
 
+  /** At least the first. An empty answer says that the owner has too much to send [busy-link-gets-small-answers]. */
   async #states(owner: BootId, asked: StatesRequest): Promise<readonly (Latest | null)[]> {
+    const { clock } = this.#parts
+    const until = clock.now() + ANSWER_MS
+    for (const pause = new Backoff(...RETRY_MS); clock.now() < until; await sleep(clock, pause.next())) {
+      const found = await this.#askStates(owner, asked)
+      if (found.length > 0) return found
+    }
+    throw new Error('their owner is sending too many large states. Read fewer at a time')
+  }
+
+  async #askStates(owner: BootId, asked: StatesRequest): Promise<readonly (Latest | null)[]> {
     const timeoutMs = this.#statesMs
     try {
       return openStates(this.#parts, asked, await this.#parts.requests.ask(owner, STATES, asked, timeoutMs))

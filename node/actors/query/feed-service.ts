@@ -52,6 +52,7 @@ import type { TypeInfo } from '../type/type-info.ts'
 import { covers } from './cursor.ts'
 import type { QueryParts } from './parts.ts'
 import { type ActorRows, rowsOf } from './rows.ts'
+import { type UnsentAnswer, UnsentAnswers } from './unsent-answers.ts'
 
 /** Decoding the headers in this many bytes or blocks takes a few milliseconds. */
 const SCAN_BYTES = 512 * 1024
@@ -153,19 +154,25 @@ interface Wave extends StatesRequest {
   largest: number
   /** The bytes that the answer can still take. */
   room: number
-  /** The actors that have found no room. The first always does. */
+  /** Only for a read. */
+  readonly unsent: UnsentAnswer | undefined
+  /** The actors that have found no room. */
   readonly left: Set<ActorKey>
 }
 
-/** [full-answer-makes-nothing] */
-function isLeftOut({ room, actors, left }: Wave, key: ActorKey): boolean {
+/** For an actor with about so many bytes [full-answer-makes-nothing], [busy-link-gets-small-answers]. */
+function isLeftOut(wave: Wave, key: ActorKey, bytes: number): boolean {
+  const { room, actors, left, unsent } = wave
   if (room <= 0 && key !== actors[0]![0]) left.add(key)
+  if (unsent?.hasRoomFor(bytes) === false) left.add(key)
+  wave.largest = Math.max(wave.largest, bytes)
   return left.has(key)
 }
 
 function addTo(wave: Wave, content: Content): Content {
   const bytes = sizeOf(content)
   wave.room -= bytes
+  wave.unsent?.add(bytes)
   wave.largest = Math.max(wave.largest, bytes)
   return content
 }
@@ -183,7 +190,13 @@ export class FeedService {
     this.#loads = new ByteSemaphore(parts.limits.readBytes)
     mesh.answer(TAIL, (asked) => this.#tail(asked))
     mesh.answer(SCAN, async (asked) => (await scan(parts, asked)) ?? refuse('does not hold these blocks'))
-    mesh.answer(STATES, (asked) => this.#states(asked))
+    const reads = new UnsentAnswers(parts)
+    // A feed has only one request at a time.
+    mesh.answer(STATES, (asked, from) =>
+      asked.want.kind === 'read'
+        ? reads.make(from, (unsent) => this.#states(asked, unsent))
+        : this.#states(asked),
+    )
   }
 
   async #tail({ journal, type, flush, after, changes }: TailRequest): Promise<Tail> {
@@ -223,7 +236,7 @@ export class FeedService {
     return answer && [actors, answer]
   }
 
-  async #states(asked: StatesRequest): Promise<Uint8Array> {
+  async #states(asked: StatesRequest, unsent?: UnsentAnswer): Promise<Uint8Array> {
     const { mesh, cipher } = this.#parts
     const found: (Latest | null)[] = []
     const answer = (): Uint8Array => cipher?.encrypt(placeOf(asked), encode(found)) ?? encode(found)
@@ -241,6 +254,7 @@ export class FeedService {
         ...asked,
         actors,
         expected,
+        unsent,
         largest: 1,
         room: ANSWER_BYTES - total,
         left: new Set(),
@@ -315,7 +329,8 @@ export class FeedService {
     const whyNoHost = kind === 'converted' || kind === 'rows' ? whyStranded(this.#parts, shard) : ''
     if (kind === 'converted' && !isTombstone(last) && !whyNoHost) return this.#convert(resident, last, asked)
     const cached = log === undefined && !absence ? this.#cached(resident, asked) : undefined
-    if (cached !== undefined) return [incarnation, sequence, cached]
+    if (cached !== undefined)
+      return isLeftOut(asked, key, sizeOf(cached)) ? null : [incarnation, sequence, addTo(asked, cached)]
     const services = { reader, makeRef, slicing: this.#parts }
     const load = () => restore(services, key, { ...written!, incarnation }, cipher, kind !== 'read')
     const stored = absence ? undefined : (log ?? (await this.#loads.run(asked.expected, load)))
@@ -332,7 +347,7 @@ export class FeedService {
     let unfit = typeof conversion === 'object' ? conversion.why : undefined
     if (stored && whyNoHost && !(await shapes.canUse(types.find(typeOfActor(key))!, key, stored)))
       unfit = `it has no host that could convert its state: ${whyNoHost}`
-    if (isLeftOut(asked, key)) return null
+    if (stored && isLeftOut(asked, key, stored.bytes)) return null
     // The state is taken first, because a busy actor always has a record that is not acknowledged yet.
     const taken = stored && this.#contentOf(resident, stored, asked, unfit)
     const [content] = await Promise.all([taken, log?.whenDurable(sequence)]) // [durable-before-output]
@@ -347,7 +362,6 @@ export class FeedService {
     const cached = reader.records.stateOf(key, written!)
     if (!cached || !shapes.fits(types.find(typeOfActor(key))!, cached)) return undefined
     const { state, version, fields, init } = cached
-    asked.largest = Math.max(asked.largest, state.length)
     return (want.version ?? version) < version
       ? undefined
       : { version, state: [state, fields, init], owner: mesh.boot }
@@ -410,7 +424,6 @@ export class FeedService {
     )
       return { version, unfit: `no running host has a class for its version, ${version}` }
     const info = shard.owner === null ? undefined : types.find(typeOfActor(key))
-    asked.largest = Math.max(asked.largest, stored.bytes)
     // Until the older release has replaced this one, its indexes go on with the states that were taken back. Its feeds
     // wait, because a copy would keep what they gave [feed-fits-class].
     const isTakenBack =
@@ -433,7 +446,7 @@ export class FeedService {
     const asStored = this.#describe(resident, undefined, stored, asked, undefined)
     return shapes.preview(info, key, stored).then(
       (newer) =>
-        isLeftOut(asked, key)
+        isLeftOut(asked, key, stored.bytes)
           ? asStored
           : {
               ...this.#describe(resident, info, newer, asked, undefined),

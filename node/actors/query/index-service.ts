@@ -16,7 +16,7 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import type { Able } from '../../../mesh/capabilities.ts'
-import { peerOfBoot } from '../../../mesh/ids.ts'
+import { type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import { failsBroadly, shardsOfType } from '../../../mesh/registry/migrations.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
@@ -51,6 +51,7 @@ import { Indexer, type IndexReplica } from './indexer.ts'
 import { ANSWER_MS, type QueryParts } from './parts.ts'
 import { RangeWaiters } from './range-waiters.ts'
 import { rowsAtOnce } from './selected-rows.ts'
+import { maySend } from './unsent-answers.ts'
 
 /** After the table has failed. */
 const AGAIN_MS = 1000
@@ -145,7 +146,7 @@ export class IndexService {
     this.#again = new Debounce(parts.clock, AGAIN_MS, () => void this.#load())
     this.#spare = new Debounce(parts.clock, SPARE_MS, () => void this.#dropSpare())
     this.#report = new Debounce(parts.clock, REPORT_MS, () => void this.#reportDuplicates())
-    parts.mesh.answer(QUERY, (asked) => this.#answer(asked))
+    parts.mesh.answer(QUERY, (asked, from) => this.#answer(asked, from))
     parts.mesh.answer(CLAIM, (asked) => this.#rule(asked))
   }
 
@@ -355,7 +356,7 @@ export class IndexService {
     return replica
   }
 
-  async #answer({ type, index, kept, selection, watch }: QueryRequest): Promise<QueryAnswer> {
+  async #answer({ type, index, kept, selection, watch }: QueryRequest, from: PeerId): Promise<QueryAnswer> {
     const replica = this.#replicaOf(type, index)
     if (kept !== undefined) {
       const entries = await this.#table!.entries(replica.stored, kept)
@@ -364,7 +365,9 @@ export class IndexService {
     if (selection === undefined) return this.#fullStatusOf(replica)
     if (replica.stored.makers[UNKNOWN] !== undefined) this.#fetchShards(type, index)
     if (selection.limit > MOST_ROWS) throw new Error(`answers with ${MOST_ROWS} rows at most`)
-    return watch === undefined ? this.#read(replica, selection) : this.#hold(replica, selection, watch)
+    return watch === undefined
+      ? this.#read(replica, selection, from)
+      : this.#hold(replica, selection, from, watch)
   }
 
   /** Somebody needs rows that only the newer class can make, of states that only it can convert. Like a new method, that moves shards. */
@@ -418,7 +421,12 @@ export class IndexService {
   }
 
   /** `isFresh`: a pass has just ended. */
-  async #read(replica: IndexReplica, selection: Selection, isFresh = false): Promise<QueryAnswer> {
+  async #read(
+    replica: IndexReplica,
+    selection: Selection,
+    from: PeerId,
+    isFresh = false,
+  ): Promise<QueryAnswer> {
     const { stored, info } = replica
     const [indexer, table] = [replica.indexer!, this.#table!]
     for (let before: StoredPage | number | undefined, tries = 0; ; tries++) {
@@ -430,7 +438,11 @@ export class IndexService {
       const wasWhole = isWhole(stored)
       const { orders: earlier } = stored
       const bytes = Math.min(stored.rows, rowsAtOnce(selection)) * (stored.largestRow ?? 0)
-      const { found, costMs } = await this.#reads.run(bytes, () => table.select(stored, selection))
+      const { found, costMs } = await this.#reads.run(bytes, () => {
+        if (selection.kind !== 'page' || maySend(this.#parts, from, bytes))
+          return table.select(stored, selection)
+        throw new Error('is sending too many large pages. Read fewer at a time')
+      })
       const orders = earlier.filter((order) => stored.orders.includes(order))
       const status = await this.#statusOf(replica)
       if (!status.ready) return status
@@ -502,6 +514,7 @@ export class IndexService {
   async #hold(
     replica: IndexReplica,
     selection: Selection,
+    from: PeerId,
     { id, seen }: NonNullable<QueryRequest['watch']>,
   ): Promise<QueryAnswer> {
     const { clock } = this.#parts
@@ -521,10 +534,10 @@ export class IndexService {
     if (replica.waiters.isEmpty) replica.indexer!.hurry()
     const remove = replica.waiters.add({ selection, wake })
     try {
-      const answer = await this.#read(replica, selection).then((read) => withoutSeen(read, seen))
+      const answer = await this.#read(replica, selection, from).then((read) => withoutSeen(read, seen))
       if (!answer.isSeen) return answer
       if (!isChanged && !isReplaced) await woken.wait(WATCH_WAIT_MS)
-      return isChanged ? await this.#read(replica, selection, true) : answer
+      return isChanged ? await this.#read(replica, selection, from, true) : answer
     } finally {
       remove()
       if (!isReplaced) this.#held.delete(id)

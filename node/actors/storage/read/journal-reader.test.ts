@@ -117,14 +117,14 @@ async function readerBeside(blocks: readonly Uint8Array[]) {
   const journal = await replica.createLog()
   for (const block of blocks) await replica.append(journal, block)
   const asked: string[] = []
-  const handlers = new Map<string, (body: never) => unknown>()
+  const handlers = new Map<string, (body: never, from: never) => unknown>()
   const mesh: Partial<MeshHandle> = {
     registry: { peers: new Map(), journals: new Map([[journal, { replicas: [{ peer: 'k' }] }]]) } as never,
     members: () => [{ peer: 'k', liveness: 'alive', connected: true, description: {} }] as never,
     answer: ({ kind }, handler) => void handlers.set(kind, handler),
     ask: async (_peer, { kind, answer }, body) => {
       asked.push(kind)
-      return answer(await handlers.get(kind)!(body as never))
+      return answer(await handlers.get(kind)!(body as never, 'k' as never))
     },
   }
   const reader = readerOf(await open(), mesh)
