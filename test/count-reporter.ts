@@ -22,5 +22,6 @@ function failuresOf(module: TestModule): readonly string[] {
   return tests.map((test) => line(`${file} > ${test.fullName}`, test.result().errors))
 }
 
+/** The whole message, because the end of a long run may be all that is kept of it. */
 const line = (what: string, errors: Errors = []): string =>
-  `failed: ${what}: ${errors[0]?.message.split('\n')[0] ?? ''}\n`
+  `failed: ${what}: ${errors[0]?.message.replaceAll('\n', ' ⏎ ').slice(0, 3000) ?? ''}\n`

@@ -7,12 +7,19 @@ import { BACKUP_MAGIC } from '../../checkpoint/archive/backup-file.ts'
 import { statusesAt, statusOf } from '../test-support/statuses.ts'
 import { APP, openPage, PATIENT, project } from './test-support/project.ts'
 
+// With the port 0, Vite chooses one before the peer starts, and fails if another test takes it meanwhile. With a number, it tries the next.
 const programWith = (
   text: string,
 ): string => `import { build, createServer } from '${import.meta.resolve('vite')}'
 import { mesh } from '${import.meta.resolve('./vite.ts')}'
+import { once } from 'node:events'
+import net from 'node:net'
+const probe = net.createServer().listen(0, '127.0.0.1')
+await once(probe, 'listening')
+const { port } = probe.address()
+probe.close()
 const config = { configFile: false, plugins: [mesh('./mesh.ts')], resolve: { alias: { '~': process.cwd(), '/all': process.cwd() } },
-  server: { host: '127.0.0.1', port: 0, allowedHosts: ['tunnel.example'] } }
+  server: { host: '127.0.0.1', port, allowedHosts: ['tunnel.example'] } }
 ${text}`
 
 test('the dev server serves the gateway and loads edits, also after its restart, and keeps secrets', async () => {
