@@ -40,7 +40,7 @@ test('find shows columns, pages, ranges and counts', async () => {
   expect(JSON.parse(next.out)).toEqual({
     rows: [{ name: 'a', key: ['ada', { $date: '2001-01-01T00:00:00.000Z' }], value: { title: 'first' } }],
   })
-  for (const range of ['ada --gt {"$date":"2001-06-01"}', 'null', '--lte null'])
+  for (const range of ['ada --gt {"$date":"2001-06-01"}', 'null', '--lte [null]'])
     expect((await mesh(`find Ticket mine ${range} --count`)).out, range).toBe('1\n')
   expect(await mesh('find Ticket mine bob')).toMatchObject({
     code: 0,
