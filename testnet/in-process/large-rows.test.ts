@@ -110,5 +110,5 @@ test.each([
   ['names of properties', { [TEXT]: 1 }],
 ])('rows that are too large by their %s fail the write, with advice', async (_, value) => {
   const { note } = await stage()
-  await expect(note(0).write(value, 250)).rejects.toThrow(/more than 2097152 bytes.*states: true/)
+  await expect(note(0).write(value, 750)).rejects.toThrow(/more than 6291456 bytes.*states: true/)
 })

@@ -12,8 +12,8 @@ import { partsOf, sortable } from './index-keys.ts'
 
 /** A change makes them all again in one step, which takes some milliseconds. */
 const MOST_ENTRIES = 10_000
-/** Of an actor in one index, and in all together. They are made, sent and written at once, which takes many times as much. */
-const [ENTRIES_BYTES, ALL_ENTRIES_BYTES] = [2 * 1024 * 1024, 6 * 1024 * 1024]
+/** Of an actor in one index. They are made, sent and written at once, which takes many times as much. */
+const ENTRIES_BYTES = 6 * 1024 * 1024
 /** So that the largest page fits into a frame. */
 const VALUE_BYTES = 16 * 1024
 
@@ -23,13 +23,10 @@ export interface IndexInfo extends Pick<Index, 'of' | 'isUnique'> {
   readonly title: string
   /** What the class declares of it, as in `2` or `2 unique`. Its function may change without that. */
   readonly definition: string
-  /** The limit for the entries of one actor. */
-  readonly mostBytes: number
 }
 
 /** Throws BadInputError. */
 export function indexesOf(type: string, { indexes = {} }: ActorClass): readonly IndexInfo[] {
-  const mostBytes = Math.min(ENTRIES_BYTES, Math.floor(ALL_ENTRIES_BYTES / Object.keys(indexes).length))
   return Object.entries(indexes).map(([name, declared]) => {
     const title = `${type}.indexes.${name}`
     if (typeof declared?.of !== 'function' || !/^[A-Za-z][\w-]{0,99}$/.test(name))
@@ -43,7 +40,7 @@ export function indexesOf(type: string, { indexes = {} }: ActorClass): readonly 
       throw new BadInputError(
         `the version of ${title} is ${version}, but must be a whole number of at least 0`,
       )
-    return { name, title, of, isUnique, mostBytes, definition: isUnique ? `${version} unique` : `${version}` }
+    return { name, title, of, isUnique, definition: isUnique ? `${version} unique` : `${version}` }
   })
 }
 
@@ -57,11 +54,7 @@ export const rankOf = (definition: string): number =>
 export type Entries = ReadonlyMap<string, readonly [key: IndexKey, value: unknown]>
 
 /** Runs the app's function. The entries share nothing with the state. Throws BadInputError. */
-export function entriesOf(
-  { of, title, isUnique, mostBytes }: IndexInfo,
-  state: object,
-  name: string,
-): Entries {
+export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, name: string): Entries {
   const entries = new Map<string, readonly [IndexKey, unknown]>()
   let bytes = 0
   const nameBytes = Buffer.byteLength(name) // Each row has the name.
@@ -79,7 +72,7 @@ export function entriesOf(
       const text = sortable(key, 'its key')
       if (entries.set(text, [key, value]).size > MOST_ENTRIES) throw tooMany(`${MOST_ENTRIES} entries`)
       bytes += Buffer.byteLength(text) + nameBytes + valueBytes
-      if (bytes > mostBytes) throw tooMany(`${mostBytes} bytes`, SMALLER_VALUES)
+      if (bytes > ENTRIES_BYTES) throw tooMany(`${ENTRIES_BYTES} bytes`, SMALLER_VALUES)
     }
   } catch (cause) {
     throw new BadInputError(`${title} failed for ${JSON.stringify(name)}: ${reasonOf(cause)}`, { cause })
