@@ -166,6 +166,7 @@ export const GRANTS = {
     transaction: HOSTS,
     culprit: HOSTS,
     slot: HOSTS,
+    charges: HOSTS,
     workflows: HOSTS,
     actor: HOSTS,
     save: HOSTS,

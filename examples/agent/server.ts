@@ -85,11 +85,11 @@ export class Agent extends Actor<Chat> {
 }
 
 export const gateway = defineGateway({
-  // A browser makes up a secret, so no visitor can act as another. But anybody can be many visitors, each with a budget.
+  // A browser makes up a secret, so no visitor can act as another. But anybody can be many visitors, so all share a budget.
   // Before real money is spent, check a login here, and in `allow` who may `decide`.
   user(request) {
     const secret = request.headers.get('authorization')?.match(/^Bearer ([\w-]{32,64})$/)?.[1]
-    return secret ? { id: hash('sha256', secret).slice(0, 32) } : undefined
+    return secret ? { id: hash('sha256', secret).slice(0, 32), budgetGroup: 'visitors' } : undefined
   },
   actors: (expose) => ({
     Agent: expose(Agent, {

@@ -57,11 +57,11 @@ export class Day extends Actor<{ trips: Map<string, Summary> }> {
 }
 
 export const gateway = defineGateway({
-  // A browser makes up a secret, so no visitor can act as another. But anybody can be many visitors, each with a budget.
+  // A browser makes up a secret, so no visitor can act as another. But anybody can be many visitors, so all share a budget.
   // Before real trips are booked, check a login here.
   user(request) {
     const secret = request.headers.get('authorization')?.match(/^Bearer ([\w-]{32,64})$/)?.[1]
-    return secret ? { id: hash('sha256', secret).slice(0, 32) } : undefined
+    return secret ? { id: hash('sha256', secret).slice(0, 32), budgetGroup: 'visitors' } : undefined
   },
   actors: (expose) => ({
     // Nobody can guess a new trip's name, and a known one is booked already.

@@ -23,10 +23,12 @@ export class Room extends Actor<{ messages: Message[] }, { user: User; value: { 
 
 export const gateway = defineGateway({
   // The token is a nickname, which anybody may choose, and a secret of the tab, so that nobody gets another's ID.
-  // Anybody can be many visitors, each with a budget. A real app checks its login here.
+  // Anybody can be many visitors, so all share a budget. A real app checks its login here.
   user(request) {
     const [token, nickname] = request.headers.get('authorization')?.match(/^Bearer (\w{1,20})\b.*/) ?? []
-    return token && nickname ? { id: hash('sha256', token).slice(0, 32), nickname } : undefined
+    return token && nickname
+      ? { id: hash('sha256', token).slice(0, 32), nickname, budgetGroup: 'visitors' }
+      : undefined
   },
   actors: (expose) => ({
     Room: expose(Room, {

@@ -46,6 +46,12 @@ export interface CallOptions {
    * has blocked its host before its first `await`. Ignored by sends, and by the calls that a worker makes.
    */
   readonly onCost?: (ms: number) => void
+  /**
+   * For the same kind of server. The node's event `charged` reports under this name what else the call causes, on any peer and
+   * at any later time: index rows, queries, further calls, sends, alarms and workflows. Up to 64 characters, which are stored
+   * with that work. Ignored inside an actor or a transaction.
+   */
+  readonly payer?: string
 }
 
 /** The place of a call in the session of a client. */

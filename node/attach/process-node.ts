@@ -40,7 +40,7 @@ import type { ActorStatus } from '../api/status.ts'
 import type { TransactionOptions, TransactionWork } from '../api/transactions.ts'
 import type { Watch } from '../api/watch.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
-import { memoryBudget } from '../limits/memory-budget.ts'
+import { CLIENT_BYTES, memoryBudget } from '../limits/memory-budget.ts'
 import { defaultLimits, weightOfCall } from '../limits/runtime-limits.ts'
 import { serveMetrics } from '../ops/metrics/server.ts'
 import { checkOptions } from '../peer/checked-options.ts'
@@ -82,6 +82,7 @@ export async function createNode(options: NodeOptions): Promise<ReloadableNode> 
 class ProcessNode {
   readonly dataDir: string
   readonly kv: KeyValue
+  readonly [CLIENT_BYTES]: number
   readonly #forwarder: Forwarder
   readonly #holders: Holders
   readonly #forTenancy: TenancyInit
@@ -121,8 +122,9 @@ class ProcessNode {
 
   private constructor(options: NodeOptions) {
     this.dataDir = resolve(options.dataDir)
-    const { limits } = memoryBudget(Number(options.memoryBytes) || undefined, realMemoryLimits())
+    const { limits, clientBytes } = memoryBudget(Number(options.memoryBytes) || undefined, realMemoryLimits())
     const [forwarder, makeRef] = [new Forwarder(this.dataDir, limits.pendingBytes), this.#makeRef]
+    this[CLIENT_BYTES] = clientBytes
     this.#forwarder = forwarder
     this.#holders = { forwarder, makeRef, peer: () => this.#tenancy.peer }
     this.#forTenancy = {

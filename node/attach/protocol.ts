@@ -15,7 +15,7 @@ import type { Batch } from '../web/http/streams.ts'
 import type { Candidate } from './succession.ts'
 
 /** Rises with each change here that an earlier release of actor-mesh would misread. */
-export const VERSION = 1
+export const VERSION = 2
 
 export interface Hello {
   readonly version: number
@@ -119,9 +119,9 @@ export type Source =
   | (Indexed & { readonly selection: Selection })
   | { readonly target: Referent; readonly identity: PresenceIdentity }
 
-/** The next state of a watch, with a patch in place of its value; or processor time that it has cost. */
+/** The next state of a watch, with a patch in place of its value; or what it has cost. */
 export type WatchNews =
-  | number
+  | { readonly ms: number; readonly inputBytes: number | undefined }
   | readonly [state: Omit<WatchState<unknown>, 'value'>, patch: Uint8Array | undefined]
 
 /** Comes with every request. */

@@ -80,7 +80,7 @@ export class ServedWatch {
     this.#present = present
     this.#following = followAt(peer, source, {
       present: () => this.#present,
-      relay: isRelay ? { onCost: this.#back } : undefined,
+      relay: isRelay ? { onCost: (ms, inputBytes) => this.#back({ ms, inputBytes }) } : undefined,
       listener: (state) => {
         if (!state.isOver) this.#newest = state
         if (state.isOver || this.#unconfirmed === 0) this.#send()
@@ -193,7 +193,7 @@ export class LastingWatch implements Following {
     const { relay, present } = this.#watcher
     const [id, stopped] = [++watches, new AbortController()]
     const back = (news: WatchNews): void => {
-      if (typeof news === 'number') return relay?.onCost?.(news)
+      if ('ms' in news) return relay?.onCost?.(news.ms, news.inputBytes)
       const [[state, patch], { value }] = [news, this.#state]
       listener({ ...state, value: patch ? nextValue(value, patch, this.#holders.makeRef) : value })
     }

@@ -1,4 +1,4 @@
-// Divides a peer's memory among actors, unanswered calls, caches and RocksDB (ADR 0057).
+// Divides a peer's memory among actors, unanswered calls, clients, caches and RocksDB (ADR 0057).
 
 import { defaultLimits, type RuntimeLimits } from './runtime-limits.ts'
 
@@ -14,6 +14,9 @@ const BUDGET_PER_ACTOR_BYTE = 5
 const CONTAINER_SHARE = 0.75
 /** Most calls of a skewed load find their actor among this many, and collecting them takes only milliseconds. */
 const CROWD = 3000
+
+/** The key under which a real node has its {@link MemoryBudget.clientBytes}. */
+export const CLIENT_BYTES = Symbol.for('actor-mesh.clientBytes')
 
 /** The limits of the process, in bytes. */
 export interface MemoryLimits {
@@ -37,6 +40,8 @@ export interface MemoryBudget {
     | 'cacheBytes'
     | 'recordBytes'
   >
+  /** For all that the clients of its gateways hold. */
+  readonly clientBytes: number
   /** The size of a memtable. The databases in `store/`, `index/` and `rows/` have up to two each. */
   readonly writeBufferBytes: number
 }
@@ -63,6 +68,7 @@ export function memoryBudget(
       cacheBytes: part(1 / 64, defaultLimits.cacheBytes),
       recordBytes: part(1 / 32, defaultLimits.recordBytes),
     },
+    clientBytes: part(1 / 4, heap / 2),
     // A larger one is no faster, and an open after a crash reads it again.
     writeBufferBytes: part(1 / 128, 8 * MIB),
   }

@@ -14,6 +14,7 @@ import { BadInputError, CallTimeoutError } from '../../api/errors.ts'
 import { type RunSpan, tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import { dropped } from '../call/call-errors.ts'
+import { type Payer, PRICE_MS } from '../call/charges.ts'
 import { seedOf } from '../call/keys.ts'
 import { GRACE_MS, NestedCalls } from '../call/nested-calls.ts'
 import { type CallKind, isFinished, type RunOutcome, ruleFor } from '../call/repeat-rules.ts'
@@ -53,6 +54,9 @@ import { encodeWithin, endOf, endTrial, replacementIn, replacing, withAlarms } f
 /** Replaces the result of a send, which nobody gets. A target may have many senders, and remembers a call of each. */
 const NOTHING = new Uint8Array()
 
+/** A call of the app may write this much beside its arguments without a charge, so most calls cause no further message. */
+const SMALL_CHANGE_BYTES = 4096
+
 /** Undefined if the work is done. */
 export type Later = Promise<void> | undefined
 
@@ -86,6 +90,27 @@ async function inTransaction(
   returned: Outcome | Promise<Outcome>,
 ): Promise<Outcome> {
   return (await calls.outcomeOf(returned)) ?? { error: toFrame(calls.failure!.error ?? aborted()) }
+}
+
+/** The app has paid for its own call and for that one's answer, which also brings it the method's time (`onCost`). */
+function chargeRun(
+  { charge }: Payer,
+  { seed, args }: CallFrame,
+  ranMs: number,
+  isJoined: boolean,
+  returned: Outcome | Promise<Outcome>,
+): void {
+  const isOfApp = seed.id === ''
+  if (isJoined) charge(PRICE_MS.transaction)
+  if (!isOfApp) charge(PRICE_MS.call + ranMs + args.length * PRICE_MS.byte)
+  after(returned, (outcome) => {
+    if ('error' in outcome) return
+    const changed = outcome.patches?.length ?? 0
+    charge(
+      (isOfApp ? changed - args.length - SMALL_CHANGE_BYTES : changed + outcome.result.length) *
+        PRICE_MS.byte,
+    )
+  })?.catch(() => {}) // The executor was lost.
 }
 
 const failureOf = (outcome: Outcome): Failure | undefined => ('error' in outcome ? outcome.error : undefined)
@@ -314,6 +339,7 @@ export class Execution {
     return checkChange(this.#init, {
       by: 'call',
       work: job.frame,
+      charge: services.payerOf(job.frame.seed.payer)?.charge,
       patches,
       taskQueue,
       isWanted,
@@ -520,7 +546,9 @@ export class Execution {
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
     const stored = joined?.stored ?? (info.localReads ? undefined : log.taskQueue)
     const lists = kind === 'read' && stored ? listsOf(stored, services.makeRef) : undefined
+    const payer = services.payerOf(job.frame.seed.payer)
     const scope: CallScopeInit = {
+      payer,
       calls,
       seed: calls?.init.seed,
       lowWaterMarks: resumes ? { own: 0, all: 0 } : lowWaterMarks, // the frame's marks belong to another caller
@@ -539,14 +567,16 @@ export class Execution {
     if (calls === undefined)
       Object.assign(scope, joined?.scope ?? this.#init.entered().scopeOf(job, goesOn, isOver))
     job.calls = scope.calls
-    if (taskQueue !== undefined) taskQueue.seed = scope.seed
+    taskQueue?.runsFor(scope)
     const since = services.clock.now()
     job.runsSince = since
     const run = (): Outcome | Promise<Outcome> => {
       mark()
       const returned = executor.run({ kind, method, args, base, scope })
       mark(actor, method)
-      job.costMs = Math.floor(services.clock.now() - since)
+      const ranMs = services.clock.now() - since
+      job.costMs = Math.floor(ranMs)
+      if (payer !== undefined) chargeRun(payer, job.frame, ranMs, joined !== undefined, returned)
       if (joined) return inTransaction(joined.calls, returned)
       if (returned instanceof Promise) return this.#unlessDropped(job, returned)
       job.hasReturned = 'result' in returned

@@ -9,6 +9,7 @@ import type { IndexRow } from '../../api/indexes.ts'
 import { difference, encodePatch } from '../execute/diff.ts'
 import { type Version, versionOf } from '../execute/executor.ts'
 import { entriesIn, stateAfter } from '../execute/index-entries.ts'
+import type { CallFrame } from '../messages/frames.ts'
 import { changesTooMuch, MOST_CHANGE_BYTES } from '../transaction/limits.ts'
 import { shrinks } from './full-disk.ts'
 import { type IndexKeys, keysOf } from './index-checks.ts'
@@ -77,7 +78,7 @@ export class Tentative {
 
   /** Adds the change of a call that has returned. Throws, and adds nothing, if it is too large or an index refuses it. */
   add(
-    { method, args }: { readonly method: string; readonly args: Uint8Array },
+    { method, args, seed }: Pick<CallFrame, 'method' | 'args' | 'seed'>,
     patches: Uint8Array | undefined,
     tasks: readonly TaskQueueChange[],
   ): void {
@@ -90,6 +91,7 @@ export class Tentative {
       const before = log.absence ? undefined : log.state
       const keys = keysOf(this.#parts, before, isDeleted ? undefined : after, {
         work: { method, args },
+        charge: services.payerOf(seed.payer)?.charge,
         needsAll: true,
       })
       this.keys = keys.filter(({ index }) => index.isUnique)

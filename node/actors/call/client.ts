@@ -30,6 +30,7 @@ import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep, tooManyCalls, tooManyNestedCalls } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
+import { payerId } from './charges.ts'
 import { goesToNextHolder, takeForwarded } from './forwarded.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { REFUSAL_PAUSE_MS } from './outage.ts'
@@ -264,6 +265,7 @@ export class Client {
       ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
       ...(options.onCost && how === 'call' && { onCost: options.onCost }),
+      ...(options.payer !== undefined && !scope && { payer: payerId(this.#services.mesh, options.payer) }),
       ...(options.mustExist && { mustExist: true as const }),
       ...(options.durability && { durability: options.durability }),
       ...(key ? { key } : options.keyOwner !== undefined && { owner: ownerOf(options) }),

@@ -12,6 +12,7 @@ import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { type CallKey, placeOf } from '../../../checkpoint/records/key-table.ts'
 import { isPlain } from '../../../checkpoint/records/patches.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
+import { paidBy } from '../../../checkpoint/records/seed.ts'
 import { contentOf, type NestedPath, readPath, writePath } from '../../../checkpoint/records/sibling-calls.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
@@ -111,7 +112,11 @@ export class NestedCalls {
     })
     const id = { caller: root.caller, n: root.n, path }
     const own = this.init.seed()
-    const seed = { id: hashOf(`${own.id} ${own.throws ?? 0} ${before} ${to}`), at: own.at }
+    const seed = {
+      id: hashOf(`${own.id} ${own.throws ?? 0} ${before} ${to}`),
+      at: own.at,
+      ...paidBy(own.payer),
+    }
     this.onCall?.(id, call)
     return {
       id,

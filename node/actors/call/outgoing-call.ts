@@ -99,6 +99,8 @@ export interface OutgoingCallInit extends Outgoing {
   readonly owner?: string
   readonly mustExist?: true | undefined
   readonly onCost?: (ms: number) => void
+  /** For its seed, if the app makes it. */
+  readonly payer?: string
   readonly ofStep?: true | undefined
   readonly isLastSend?: true
   readonly resumes?: CallFrame['resumes']
@@ -193,7 +195,8 @@ export class OutgoingCall implements Waiting, Listener {
     this.#services = services
     this.#init = init
     this.#deadline = services.clock.now() + init.timeoutMs
-    this.#seed = init.seed ?? { id: '', at: Math.floor(services.clock.wall()) }
+    const seed = init.seed ?? { id: '', at: Math.floor(services.clock.wall()) }
+    this.#seed = init.payer === undefined ? seed : { ...seed, payer: init.payer }
     this.#lost = init.lost ?? 0
     this.#order = services.repeats.number()
   }

@@ -3,6 +3,7 @@
 
 import { decodeArguments } from '../../../checkpoint/records/codec.ts'
 import { isPlain } from '../../../checkpoint/records/patches.ts'
+import { MAX_PAYER } from '../../../checkpoint/records/seed.ts'
 import {
   amount,
   anything,
@@ -69,7 +70,14 @@ const only = (fields: Readonly<Record<string, (value: unknown) => unknown>>): Re
 /** Its origin is empty. With more, it would be retried as an alarm. */
 const failedSend = only({
   origin: only({}),
-  seed: optional(only({ id: text(64), at: count, throws: where((value) => value === 1, '1') })),
+  seed: optional(
+    only({
+      id: text(64),
+      at: count,
+      throws: where((value) => value === 1, '1'),
+      payer: optional(text(MAX_PAYER)),
+    }),
+  ),
   target: where(
     (value) => !isReserved(singleActor(value)) && (value as string).isWellFormed(),
     'an actor of an app',

@@ -91,6 +91,7 @@ const CALL_OPTIONS: Readonly<Record<keyof CallOptions, true>> = {
   keyOwner: true,
   mustExist: true,
   onCost: true,
+  payer: true,
 }
 
 /** Finds options that would otherwise be ignored, or fail with an unclear error. Throws BadInputError. */

@@ -30,6 +30,7 @@ import type { Query } from '../messages/watch-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import { Cancellation } from './cancellation.ts'
+import type { Payer } from './charges.ts'
 import type { NestedCall, NestedCalls } from './nested-calls.ts'
 import type { Target } from './target.ts'
 import type { Waits } from './waits.ts'
@@ -133,6 +134,7 @@ export interface CallScopeInit {
   readonly calls?: NestedCalls | undefined
   /** For a method, a step or a turn. A function, because most never need it. */
   readonly seed?: (() => Seed) | undefined
+  readonly payer?: Payer | undefined
   readonly flow?: FlowScope | undefined
   /** For a read. */
   readonly lists?: TaskQueueLists | undefined
@@ -175,6 +177,7 @@ export class CallScope implements RunningCall {
   readonly seed: (() => Seed) | undefined
   /** How many random IDs the code has drawn. Undefined until it uses any ID of its context. */
   drawn: number | undefined
+  readonly payer: Payer | undefined
   readonly flow: FlowScope | undefined
   readonly #lists: TaskQueueLists | undefined
   readonly lowWaterMarks: CallLowWaterMarks
@@ -201,6 +204,7 @@ export class CallScope implements RunningCall {
     this.watched = init.watched
     this.#outbox = init.outbox
     this.seed = init.seed
+    this.payer = init.payer
     this.flow = init.flow
     this.#lists = init.lists
     this.lowWaterMarks = init.lowWaterMarks

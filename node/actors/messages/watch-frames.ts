@@ -117,6 +117,8 @@ export interface UpdateFrame extends Charging {
   readonly askedUs?: number | undefined
   /** The method is asynchronous, and may read other actors. */
   readonly isQuery?: true | undefined
+  /** The stream's share of the encoded inputs of that query. */
+  readonly inputBytes?: number | undefined
 }
 
 /** A live query cannot prove at present that its value is the newest. It takes the place of a beat. */
@@ -173,6 +175,7 @@ const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
     fresh: optional(count),
     askedUs: optional(count),
     costUs: optional(count),
+    inputBytes: optional(count),
     isQuery: yes,
   },
   waiting: { token, why: text() },

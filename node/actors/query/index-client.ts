@@ -24,7 +24,7 @@ import {
 import { type Following, Reader, type Relay } from '../watch/reader.ts'
 import { NOT_BEGUN } from '../watch/subscription.ts'
 import { followingValue } from '../watch/values.ts'
-import { persist } from './attempts.ts'
+import { charged, persist } from './attempts.ts'
 import { rankedHosts, replicasFor } from './index-hosts.ts'
 import { digestOfResult } from './index-service.ts'
 import type { StoredPage } from './index-table.ts'
@@ -58,7 +58,8 @@ export class IndexClient implements InvokeIndex {
     this.#nextId = nextId
   }
 
-  async select(selection: Selection, options: QueryOptions): Promise<unknown> {
+  async select(selection: Selection, given: QueryOptions): Promise<unknown> {
+    const options = charged(given)
     if (selection.states) return this.#withStates(selection, options)
     const watched = currentScope()?.watched
     if (watched === undefined) return this.#resultOf(await this.#query(selection, options))

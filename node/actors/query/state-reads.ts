@@ -16,7 +16,7 @@ import { namesIn } from '../call/index-ref.ts'
 import { currentScope, type WatchedReads } from '../call/scope.ts'
 import { NAMES_PER_BATCH } from '../messages/query-requests.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { persist } from './attempts.ts'
+import { charged, persist } from './attempts.ts'
 import { ChangeFeed } from './change-feed.ts'
 import { checkKnown, checkReader, type Followed, isUsable } from './changes.ts'
 import { type Content, decodeState, type Latest } from './feed-service.ts'
@@ -53,7 +53,8 @@ export async function readStates(
   checkNames(options, { timeoutMs: true, signal: true, onCost: true }, 'options')
   refuseInTransaction()
   const actors = namesIn(type, names).map((name) => actorKey(type, name))
-  const attempt = () => attemptStates(parts, followed, actors, options)
+  const paid = charged(options)
+  const attempt = () => attemptStates(parts, followed, actors, paid)
   const watched = currentScope()?.watched
   const found = await (watched
     ? watchedStates(parts, watched, followed, actors)

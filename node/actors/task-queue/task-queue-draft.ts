@@ -13,6 +13,7 @@
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
+import { paidBy } from '../../../checkpoint/records/seed.ts'
 import {
   type AlarmEntry,
   ending,
@@ -27,9 +28,10 @@ import type { AlarmTime } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
 import { MAX_AHEAD_MS } from '../../ports/timing.ts'
 import { traceForLater } from '../../ports/tracing.ts'
+import { type Payer, PRICE_MS } from '../call/charges.ts'
 import { hashOf } from '../call/keys.ts'
 import { Occurrences } from '../call/nested-calls.ts'
-import type { TaskQueueLists } from '../call/scope.ts'
+import type { CallScopeInit, TaskQueueLists } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
 import { isBegun, seedOfAlarm } from './alarms.ts'
@@ -44,7 +46,7 @@ type Call = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
 /** `isDelay`: its time counts from now. */
 type Wanted = Call & { readonly isDelay: boolean }
 
-export interface TaskQueueDraftInit extends Omit<WorkflowsDraftInit, 'seedFor'> {
+export interface TaskQueueDraftInit extends Omit<WorkflowsDraftInit, 'seedFor' | 'prepay'> {
   readonly actor: ActorKey
   /** A globally unique name for a task number. */
   readonly nameOf: (n: number) => string
@@ -56,7 +58,8 @@ export class TaskQueueDraft {
   readonly changes: TaskQueueChange[] = []
   readonly info: TypeInfo
   /** That of the running work. A hook has none. */
-  seed: (() => Seed) | undefined
+  #seed: (() => Seed) | undefined
+  #payer: Payer | undefined
   #caused: Occurrences | undefined
   readonly #init: TaskQueueDraftInit
   /** The alarms that were changed, in their new form. Made on demand, because few calls change any. */
@@ -82,23 +85,43 @@ export class TaskQueueDraft {
 
   get workflows(): WorkflowsDraft {
     this.#workflows ??= new WorkflowsDraft(
-      { ...this.#init, seedFor: (what, n) => this.#seedFor(what) ?? this.#init.nameOf(n) },
+      {
+        ...this.#init,
+        seedFor: (what, n) => this.#seedFor(what) ?? this.#init.nameOf(n),
+        prepay: (args) => this.#prepay(PRICE_MS.workflow, args),
+      },
       this.changes,
       this.#setAtStart !== undefined,
     )
     return this.#workflows
   }
 
+  /** Names the running work, from which new work gets its seed and its payer. */
+  runsFor({ seed, payer }: Pick<CallScopeInit, 'seed' | 'payer'>): void {
+    this.#seed = seed
+    this.#payer = payer
+  }
+
+  /** [queued-work-is-prepaid]. Returns the field that the new work stores. */
+  #prepay(priceMs: number, args: Uint8Array): Pick<Seed, 'payer'> | undefined {
+    this.#payer?.charge(priceMs + args.length * PRICE_MS.byte)
+    return paidBy(this.#payer?.id)
+  }
+
   /** The ID for the seed of work that the running work causes [seed-outlasts-restore]. */
   #seedFor(what: string): string | undefined {
     this.#caused ??= new Occurrences()
-    return this.seed && hashOf(`${this.seed().id} ${this.#caused.next(what)} ${what}`)
+    return this.#seed && hashOf(`${this.#seed().id} ${this.#caused.next(what)} ${what}`)
   }
 
   /** Throws TaskQueueFullError. */
   send({ key, init }: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array): void {
     const { nameOf, take, wall } = this.#init
-    const seed = { id: this.#seedFor(`send ${method} ${key}`) ?? nameOf(take()), at: Math.floor(wall()) }
+    const seed = {
+      id: this.#seedFor(`send ${method} ${key}`) ?? nameOf(take()),
+      at: Math.floor(wall()),
+      ...this.#prepay(PRICE_MS.queued, args),
+    }
     this.add({ target: key, incarnation: 0, method, args, init, seed, ...traceForLater() })
   }
 
@@ -153,7 +176,7 @@ export class TaskQueueDraft {
         kept.method,
         kept.args,
         n,
-        { seedId: seedOfAlarm(this.#init.actor, kept).id },
+        { seedId: seedOfAlarm(this.#init.actor, kept).id, ...paidBy(kept.payer) },
       ])
     }
     // An alarm that stays as it is also keeps its number and its failures.
@@ -161,7 +184,7 @@ export class TaskQueueDraft {
     const time = kept === undefined || givesWay ? at : (kept.plannedAt ?? kept.at)
     const seedId =
       every === 0 && (kept && !givesWay ? kept.seedId : this.#seedFor(`alarm ${method} ${id ?? ''}`))
-    const extras = { ...traceForLater(), ...(seedId && { seedId }) }
+    const extras = { ...traceForLater(), ...this.#prepay(PRICE_MS.queued, args), ...(seedId && { seedId }) }
     this.#change(['set', own, time, every, method, args, drawn, ...ending(extras)])
     return own
   }

@@ -10,6 +10,7 @@
 
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
+import { paidBy } from '../../../checkpoint/records/seed.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { NotFoundError, ReentrantCallError } from '../../api/errors.ts'
 import type { IndexRow } from '../../api/indexes.ts'
@@ -190,7 +191,11 @@ export class TransactionCalls implements InTransaction {
         writers: this.#writers,
         ...(this.holdsNothing && { holdsNothing: true }),
       },
-      seed: { id: hashOf(`${own.id} ${own.throws ?? 0} ${this.#counts.next(to)} ${to}`), at: own.at },
+      seed: {
+        id: hashOf(`${own.id} ${own.throws ?? 0} ${this.#counts.next(to)} ${to}`),
+        at: own.at,
+        ...paidBy(own.payer),
+      },
       ended: (answer, error) => {
         const report = answer && 'report' in answer ? answer.report : undefined
         this.#waitedMs += Math.max(0, steps.clock.now() - began - (report?.workMs ?? 0) - TRAVEL_MS)

@@ -27,6 +27,9 @@ const AGAIN_MS = 2000
  */
 export const INPUT_COST_MS = { begin: 0.25, ask: 0.05, beat: 0.02 } as const
 
+/** What the watch of an input weighs, as if it were a part of its encoded outcome. */
+const WATCH_BYTES = 2048
+
 type Listener = (state: WatchState<unknown>) => void
 
 export interface InputsInit {
@@ -141,12 +144,18 @@ export class Input {
   #asked: Ask[] | undefined
   /** Those who came after it had left. They share the next one. */
   #waiting: Ask[] = []
+  /** Those of its own inputs, if it is a live query itself. */
+  #inputBytes = 0
 
   constructor(source: Source, clock: Clock, ended: () => void) {
     this.#source = source
     this.#ended = ended
     this.#again = new Debounce(clock, AGAIN_MS, () => this.#begin())
     this.#late = new Debounce(clock, LIVE_MS, () => this.#setLive(false))
+  }
+
+  get bytesPerUser(): number {
+    return Math.ceil((WATCH_BYTES + (this.outcome?.bytes.length ?? 0) + this.#inputBytes) / this.users.size)
   }
 
   get isAsking(): boolean {
@@ -209,7 +218,11 @@ export class Input {
     this.#again.stop()
     this.#late.ask()
     this.#asked = [...(this.#asked ?? []), ...this.#waiting.splice(0)]
-    const following = this.#source.follow(hear, { onCost: (ms) => this.#charge(ms) })
+    const onCost: Relay['onCost'] = (ms, inputBytes = this.#inputBytes) => {
+      this.#inputBytes = inputBytes
+      if (ms > 0) this.#charge(ms)
+    }
+    const following = this.#source.follow(hear, { onCost })
     this.#following = following
     this.#charge(INPUT_COST_MS.begin)
   }

@@ -72,7 +72,7 @@ interface Held extends HeldInput {
 export class LiveQuery {
   /** Until then, the passes of its actor run it. */
   isDetached = false
-  /** The outcomes of its inputs. Queries that share one count an equal part each. */
+  /** The size of its inputs. Queries that share one count an equal part each. */
   inputBytes = 0
   readonly #feed: Feed
   readonly #owner: QueryOwner
@@ -295,8 +295,7 @@ export class LiveQuery {
 
   #weigh(some: Iterable<Held>): void {
     for (const held of some) {
-      const { outcome, users } = held.input
-      const bytes = Math.ceil((outcome?.bytes.length ?? 0) / users.size)
+      const bytes = held.input.bytesPerUser
       this.inputBytes += bytes - held.bytes
       held.bytes = bytes
     }

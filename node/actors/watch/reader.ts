@@ -128,7 +128,7 @@ export class Reader implements Watch<unknown> {
     }
   }
 
-  relay(onCost?: (ms: number) => void): void {
+  relay(onCost?: Relay['onCost']): void {
     if (this.#use !== undefined) throw new BadInputError('this watch is in use: call relay before subscribe')
     this.#relay = { onCost }
   }

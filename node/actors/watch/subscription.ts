@@ -48,7 +48,7 @@ export const NOT_BEGUN: WatchState<never> = {
 
 export interface Follower {
   /** Gets its share of the time that the method has taken. */
-  readonly onCost: ((ms: number) => void) | undefined
+  readonly onCost: ((ms: number, inputBytes?: number) => void) | undefined
   hear(state: WatchState<unknown>): void
   /** The subscription has failed, but perhaps on an older state than this follower may see [first-value-is-fresh]. */
   missed(): void
@@ -280,6 +280,10 @@ export class Subscription {
 
   #take(update: UpdateFrame, stream: Stream): void {
     this.#charge(update.costUs)
+    if (update.inputBytes !== undefined) {
+      const share = update.inputBytes / this.#followers.size
+      for (const { onCost } of this.#followers.keys()) if (onCost) queueMicrotask(() => onCost(0, share))
+    }
     this.#charge(update.askedUs, (follower) =>
       this.#asks.entries().some(([ask, { by }]) => ask <= (update.fresh ?? 0) && by.has(follower)),
     )

@@ -307,6 +307,7 @@ export class WatchedActor {
       return this.#end(stream, toFrame(tooLarge('result', patch.length, maxBytes)))
     stream.base = shown.edition
     if (patch === undefined && proven === undefined && stream.costMs < NOTABLE_COST_MS) return
+    const query = this.#queryOf(feed)
     const update: UpdateFrame = {
       kind: 'update',
       token,
@@ -318,7 +319,10 @@ export class WatchedActor {
       ...(patch && { patch }),
       ...(proven !== undefined && { fresh: proven }),
       ...(proven !== undefined && stream.askedMs > 0 && { askedUs: Math.ceil(stream.askedMs * 1000) }),
-      ...(this.#queryOf(feed) && { isQuery: true as const }),
+      ...(query && {
+        isQuery: true as const,
+        inputBytes: Math.ceil(query.inputBytes / this.#streams.get(feed)!.size),
+      }),
       ...costOf(stream),
     }
     if (proven === stream.asked) stream.askedMs = 0

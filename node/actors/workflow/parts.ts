@@ -5,6 +5,7 @@ import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { Origin } from '../../api/running-call.ts'
 import type { RuntimeEvents } from '../../ports/runtime-events.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
+import { type Payer, PRICE_MS } from '../call/charges.ts'
 import { type CallScopeInit, ownScope } from '../call/scope.ts'
 import type { Waits } from '../call/waits.ts'
 import { type Executor, type Invocation, type Outcome, versionOf } from '../execute/executor.ts'
@@ -37,7 +38,11 @@ export interface WorkflowParts {
   readonly takeTurn: (work: () => Promise<void>) => void
   /** Throws or rejects if the indexes refuse the change (../activation/index-checks.ts). Resolves with the end of its claim. */
   readonly check: (
-    change: Change & { readonly work: Omit<Origin, 'actor'>; readonly isWanted: () => boolean },
+    change: Change & {
+      readonly work: Omit<Origin, 'actor'>
+      readonly isWanted: () => boolean
+      readonly charge: Payer['charge'] | undefined
+    },
   ) => Promise<(log: ActorLog) => void> | undefined
   /** Makes one record, in a turn. */
   readonly commit: (patches: Uint8Array | undefined, changes: readonly TaskQueueChange[], did: string) => void
@@ -56,17 +61,24 @@ export interface WorkflowParts {
 
 /** Runs code of a workflow. Rejects if the executor is lost. */
 export async function invoke(
-  { entry, executor, log }: WorkflowParts,
+  { entry, executor, log, services: { clock } }: WorkflowParts,
   work: Omit<Invocation, 'base' | 'scope'>,
   scope: Partial<CallScopeInit>,
 ): Promise<Outcome> {
   mark()
-  const outcome = executor.run({
+  const since = clock.now()
+  const running = executor.run({
     ...work,
     base: versionOf(log),
     scope: { ...ownScope(entry.key), gate: () => log.whenDurable(log.sequence), ...scope },
   })
   mark(entry.key, work.method)
+  const { payer } = scope
+  if (payer === undefined) return running
+  payer.charge(clock.now() - since)
+  const outcome = await running
+  if ('result' in outcome)
+    payer.charge((outcome.result.length + (outcome.patches?.length ?? 0)) * PRICE_MS.byte)
   return outcome
 }
 
@@ -77,10 +89,11 @@ export async function checked(
   outcome: Outcome,
   taskQueue: Change['taskQueue'],
   isWanted: () => boolean,
+  charge: Payer['charge'] | undefined,
 ): Promise<readonly [outcome: Outcome, endClaim?: () => void]> {
   if ('error' in outcome || !isWanted()) return [outcome]
   try {
-    const end = await check({ work, patches: outcome.patches, taskQueue, isWanted })
+    const end = await check({ work, patches: outcome.patches, taskQueue, isWanted, charge })
     return [outcome, () => end?.(log)]
   } catch (error) {
     return [{ error: toFrame(error) }]

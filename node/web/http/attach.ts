@@ -113,10 +113,10 @@ async function respond(guard: Guard, incoming: IncomingMessage, response: Server
   try {
     reply = await answer(guard, requestOf(incoming), readerOf(incoming), incoming.socket.remoteAddress)
   } catch (error) {
-    reply = { ...new Visit(guard, 'http').failed(error, problemReply), isUnpaid: true }
+    reply = new Visit(guard, 'http').failed(error, problemReply)
+    await guard.seats.beforeRefusal()
   }
-  const { status, headers, body, isUnpaid, payer } = reply
-  if (isUnpaid) await guard.seats.beforeRefusal()
+  const { status, headers, body, payer } = reply
   if (!incoming.complete)
     linger(incoming, (bytes) => (payer ? payer.bytes.pay(bytes) : guard.seats.discarded(bytes)))
   if (typeof body === 'string') headers['content-length'] = String(Buffer.byteLength(body))

@@ -3,7 +3,8 @@ import { setImmediate } from 'node:timers/promises'
 import { queryObjects } from 'node:v8'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Watch } from '../../api/watch.ts'
-import { Budget } from './budget.ts'
+import { Accounts, accountOf } from './accounts.ts'
+import type { Budget } from './budget.ts'
 import { meter } from './metered-watch.ts'
 import { type GatewayOptions, settingsOf } from './options.ts'
 import { STREAM_HEADER } from './protocol.ts'
@@ -15,6 +16,10 @@ const BOB = { authorization: 'Bearer bob' }
 const refusedFor = (limit: string) => ({ status: 429, detail: expect.stringContaining(limit) })
 const settingsWith = (options: Partial<GatewayOptions> = {}) =>
   settingsOf({ user: () => undefined, actors: () => ({}), ...options })
+const accountsWith = (options?: Partial<GatewayOptions>) => new Accounts({}, settingsWith(options))
+const seatsWith = (options?: Partial<GatewayOptions>) =>
+  new Seats(settingsWith(options), accountsWith(options))
+const ADA = accountOf('ada', undefined)
 
 function fake(...toFake: ('performance' | 'setTimeout' | 'clearTimeout')[]): void {
   vi.useFakeTimers({ toFake })
@@ -25,7 +30,7 @@ describe('a budget', () => {
   beforeEach(() => fake('performance', 'setTimeout', 'clearTimeout'))
 
   it('lets work wait for a small debt, and says how long a large one takes', async () => {
-    const budget = new Budget(settingsWith().budget)
+    const budget = accountsWith().admit(ADA)
     const work = vi.fn(() => budget.bytes.pay(12 * MIB))
     const all = Promise.allSettled([1, 2, 3].map(() => budget.inTurn('time', work)))
     expect(work).toHaveBeenCalledTimes(1)
@@ -39,7 +44,7 @@ describe('a budget', () => {
   })
 
   it('refuses no work whose token arrives just as its wait is computed', async () => {
-    const budget = new Budget(settingsWith().budget)
+    const budget = accountsWith().admit(ADA)
     vi.spyOn(budget.requests, 'waitMs').mockReturnValueOnce(1)
     const turn = Promise.allSettled([budget.inTurn('request', () => 'done')])
     await vi.advanceTimersByTimeAsync(1)
@@ -47,7 +52,7 @@ describe('a budget', () => {
   })
 
   it('charges work only for its own processor time, and does not read that for each small piece', () => {
-    const { callMs } = new Budget(settingsWith().budget)
+    const { callMs } = accountsWith().admit(ADA)
     let usedMs = 0
     const cpuUsage = vi
       .spyOn(process, 'cpuUsage')
@@ -67,7 +72,7 @@ describe('a budget', () => {
   })
 
   it('[answers-are-reserved]: begins few calls with large answers at a time, but waits for no slow one', async () => {
-    const budget = new Budget(settingsWith().budget)
+    const budget = accountsWith().admit(ADA)
     const answers: (() => void)[] = []
     for (let n = 0; n < 5; n++) void budget.inTurn('answer', () => answers.push(budget.reserve(2 * MIB)))
     expect(answers).toHaveLength(2)
@@ -79,7 +84,7 @@ describe('a budget', () => {
   })
 
   it('[savings-are-paced]: spends saved-up time with pauses, which are short even after a long call', async () => {
-    const budget = new Budget(settingsWith().budget)
+    const budget = accountsWith().admit(ADA)
     const work = vi.fn(() => budget.callMs.pay(10))
     for (let n = 0; n < 10; n++) void budget.inTurn('time', work)
     for (let n = 0; n < 10; n++) void budget.paced(work)
@@ -94,7 +99,7 @@ describe('a budget', () => {
   })
 
   it('[watches-pay-apart]: ends a watch that takes too long or grows too large, and still admits calls', () => {
-    const budget = new Budget(settingsWith().budget)
+    const budget = accountsWith().admit(ADA)
     const [relay, subscribe, end] = [vi.fn(), vi.fn(), vi.fn()]
     meter({ relay, subscribe } as unknown as Watch<unknown>, budget, end, () => {})
     for (const value of [{}, { ['k'.repeat(13 * MIB)]: 0 }]) subscribe.mock.lastCall![0]({ value })
@@ -107,10 +112,10 @@ describe('a budget', () => {
   })
 
   it('keeps its debt while thousands of other users come and go', () => {
-    const seats = new Seats(settingsWith())
+    const seats = seatsWith()
     const visit = (user: string): Budget => {
       const seat = seats.take(undefined)
-      const budget = seats.assign(seat, user, 'request')
+      const budget = seats.assign(seat, accountOf(user, undefined), 'request')
       seats.free(seat)
       return budget
     }
@@ -247,7 +252,7 @@ describe('a stranger', () => {
     await expect.poll(() => discarded.mock.calls.reduce((sum, [bytes]) => sum + bytes, 0)).toBe(MIB)
 
     fake('performance')
-    const seats = new Seats(settingsWith())
+    const seats = seatsWith()
     const isPrompt = () => Promise.race([seats.beforeRefusal().then(() => true), setImmediate(false)])
     expect(await isPrompt()).toBe(true)
     seats.discarded(1000 * MIB)
@@ -280,7 +285,7 @@ describe('[strangers-make-room]', () => {
   })
 
   it('the network with the most gives way', () => {
-    const seats = new Seats(settingsWith({ limits: { maxStrangers: 3 } }))
+    const seats = seatsWith({ limits: { maxStrangers: 3 } })
     const end = vi.fn()
     seats.take('192.0.2.1').end = end
     for (const address of ['2001:db8::1', '2001:db8::2']) seats.take(address)

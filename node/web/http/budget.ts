@@ -1,16 +1,25 @@
-// What one user may cost a gateway, over all connections and transports (ADR 0058). Most costs are known only afterwards.
+// What a user may cost a gateway, over all connections and transports (ADR 0058). Most costs are known only afterwards.
 // So they are always paid, and a user in debt begins nothing new.
+//
+// A group has a budget of the same kind, from which its members pay as well (ADR 0081). A request waits for its user's
+// budget first, and then for that of the group. Each member has one request in the group's queue, so they take turns.
 //
 // - [answers-are-reserved] A request waits until there is room for the largest answer that its method has given.
 //   Otherwise a few bytes could order gigabytes before the first of them is paid.
+// - [costly-calls-go-singly] For the same reason, a user's calls of a method go one at a time until the first has had time to be
+//   charged, and after one has caused seconds' worth of work.
 // - [savings-are-paced] Saved-up time is spent with pauses. Otherwise a user within the budget could take the event loop
-//   for half a second in a row. This is the peak rate beside the committed one, as in RFC 2698. It delays, and never refuses.
+//   for half a second in a row. This is the peak rate beside the committed one, as in RFC 2698. It refuses only in a
+//   group, whose queue could otherwise grow faster than the pauses end.
 // - [watches-pay-apart] Other users cause the costs of a watch. These can end watches, but never keep a user from calling.
+// - [debt-stops-its-method] An import of 10,000 rows goes on to cost minutes of a user's budget. She cannot start another
+//   until that is paid off, but she can use the rest of the app. So work behind a call never takes the last savings.
 
 import { TokenBucket } from 'limiter'
 import { Fifo } from '../../scheduling/fifo.ts'
+import { type Holding, Holdings, type Purpose } from './holdings.ts'
 import type { UserBudget } from './options.ts'
-import { RequestRefused } from './problems.ts'
+import { gatewayFull, RequestRefused } from './problems.ts'
 
 const KIB = 1024
 
@@ -26,15 +35,23 @@ export const BYTES_OF = {
 /** What is reserved for an answer: at least, and before a method's first one. */
 export const ANSWER_BYTES = { least: 256 * KIB, unknown: 512 * KIB } as const
 
-/** Up to which share of `heldBytes` each goes on. What is under way is dropped last, because its work is done. */
-const SHARES = { watch: 0.75, request: 1, underWay: 2 } as const
-const RESERVED_SHARE = 0.25
+/**
+ * [debt-stops-its-method], in seconds of `callMsPerSecond`: the savings that are kept for other calls, the debt that stops
+ * a method, and the most that it can owe. An alarm that repeats for a year must not keep its method closed for the next.
+ */
+const DEBT_SECONDS = { kept: 4, tolerated: 4, most: 3600 } as const
+const REPAY_MS = 1000
+/** A group has one unanswered call for this much of its `callMsPerSecond`. Otherwise a thousand could begin before one is paid. */
+const GROUP_MS_PER_CALL = { usual: 3, short: 50 } as const
+export const RESERVED_SHARE = 0.25
 /** A call may wait for a later one, which must get its turn. */
 const RESERVED_MS = 250
+/** How often a large answer looks whether other users have made room. */
+const LOOK_MS = 20
 /** Less than the time for a `hello`, which may be the next message. */
 const TURN_MS = 5000
-/** The peak rate in multiples of `callMsPerSecond`, and how many seconds of it may be spent at once, or be owed. */
-const PEAK = { times: 6, burstSeconds: 0.1, debtSeconds: 0.5 } as const
+/** The peak rate in multiples of `callMsPerSecond`, and how many seconds of it may be spent at once, or be owed. The bursts of a group's members even out. */
+const PEAK = { times: { user: 6, group: 1.5 }, burstSeconds: 0.1, debtSeconds: 0.5 } as const
 /** Reading the processor time is a system call that costs more than most work. So a reading serves all users this long. */
 const CPU_READING_MS = 1
 
@@ -46,10 +63,15 @@ function recentCpuUsage(): NodeJS.CpuUsage {
   return cpuReading.usage
 }
 
-const beyond = (limit: keyof UserBudget, waitMs = 0): RequestRefused =>
-  new RequestRefused('TOO_MANY_REQUESTS', `You have used up your budget of ${limit}.`, {
-    retryAfter: Math.max(1, Math.ceil(waitMs / 1000)),
-  })
+/** The limits of a user or a group. */
+export type Allowance = UserBudget & { readonly isGroup?: true }
+
+const beyond = ({ isGroup }: Allowance, limit: keyof UserBudget, waitMs = 0): RequestRefused =>
+  new RequestRefused(
+    'TOO_MANY_REQUESTS',
+    `${isGroup ? 'Your group has used up its' : 'You have used up your'} budget of ${limit}.`,
+    { retryAfter: Math.max(1, Math.ceil(waitMs / 1000)) },
+  )
 
 function fullBucket(
   bucketSize: number,
@@ -63,26 +85,37 @@ function fullBucket(
 
 /** A token bucket that begins full, and can be in debt. */
 class Rate {
+  readonly #limits: Allowance
   readonly #name: keyof UserBudget
   readonly #bucket: TokenBucket
+  readonly #ofGroup: Rate | undefined
 
   /** It saves up the tokens of so many `intervals`. */
   constructor(
-    limits: UserBudget,
+    limits: Allowance,
     name: keyof UserBudget,
+    ofGroup: Rate | undefined,
     intervals: number,
     interval: 'second' | 'minute' = 'second',
   ) {
+    this.#limits = limits
     this.#name = name
+    this.#ofGroup = ofGroup
     this.#bucket = fullBucket(intervals * limits[name], limits[name], interval)
+  }
+
+  get savings(): number {
+    this.#bucket.drip()
+    return this.#bucket.content
   }
 
   get isFull(): boolean {
     return this.waitMs(this.#bucket.bucketSize) === 0
   }
 
+  /** One member does not make a group low. */
   get isLow(): boolean {
-    return this.waitMs(this.#bucket.bucketSize * 0.75) > 0
+    return this.waitMs(this.#bucket.bucketSize * (this.#limits.isGroup ? 0.5 : 0.75)) > 0
   }
 
   waitMs(tokens = 0): number {
@@ -90,16 +123,28 @@ class Rate {
   }
 
   refusal(tokens = 0): RequestRefused {
-    return beyond(this.#name, this.waitMs(tokens))
+    return beyond(this.#limits, this.#name, this.waitMs(tokens))
+  }
+
+  /** This rate or that of the group, if it lacks the tokens. */
+  lacking(tokens = 0): Rate | undefined {
+    return this.waitMs(tokens) > 0 ? this : this.#ofGroup?.lacking(tokens)
   }
 
   check(tokens = 0): void {
-    if (this.waitMs(tokens) > 0) throw this.refusal(tokens)
+    const lacking = this.lacking(tokens)
+    if (lacking !== undefined) throw lacking.refusal(tokens)
   }
 
+  /** A debt that is deeper than the savings were stays with the member. Otherwise one burst could stop a whole tenant. */
   pay(tokens: number): void {
-    this.#bucket.drip()
-    this.#bucket.content -= tokens
+    this.#ofGroup?.pay(Math.min(tokens, Math.max(0, this.savings + this.#bucket.bucketSize)))
+    this.withdraw(tokens)
+  }
+
+  /** From this bucket alone. */
+  withdraw(tokens: number): void {
+    this.#bucket.content = this.savings - tokens
   }
 
   /** Pays a time that a host has measured by its clock. Its process may have been paused, which must not cost minutes. */
@@ -122,15 +167,20 @@ class Rate {
 class PacedRate extends Rate {
   readonly #peak: TokenBucket
 
-  constructor(limits: UserBudget, name: keyof UserBudget, seconds: number) {
-    super(limits, name, seconds)
-    const perSecond = PEAK.times * limits[name]
+  constructor(limits: Allowance, name: keyof UserBudget, ofGroup: Rate | undefined, seconds: number) {
+    super(limits, name, ofGroup, seconds)
+    const perSecond = PEAK.times[limits.isGroup ? 'group' : 'user'] * limits[name]
     this.#peak = fullBucket(PEAK.burstSeconds * perSecond, perSecond, 'second')
   }
 
   /** Until more may be spent. */
   get pauseMs(): number {
     return this.#peak.getWaitTime(0)
+  }
+
+  /** Whether it is being spent at its peak rate. */
+  get isAtPeak(): boolean {
+    return this.#peak.getWaitTime(this.#peak.bucketSize / 2) > 0
   }
 
   override pay(tokens: number): void {
@@ -141,15 +191,30 @@ class PacedRate extends Rate {
   }
 }
 
-/** Bytes that count until they are set to 0. */
-export type Holding = (bytes: number) => void
+/** What a gateway has learned about a method. It changes while a request waits. */
+export interface Expected {
+  /** The largest so far [answers-are-reserved]. */
+  answerBytes?: number
+  /** Undefined until its first reservation has ended [costly-calls-go-singly]. */
+  isCostly?: boolean
+}
+
+export const answerBytesOf = (expected?: Expected): number => expected?.answerBytes ?? ANSWER_BYTES.unknown
 
 interface Turn {
   /** `value`: the first one of a watch. */
   readonly needs: 'request' | 'answer' | 'value' | 'time'
+  readonly expected: Expected | undefined
   readonly until: number
-  readonly run: () => void
-  readonly refuse: (why: RequestRefused) => void
+  /** Runs the work, unless it is refused. */
+  readonly end: (refusal?: RequestRefused) => void
+}
+
+/** What all budgets of a gateway share. */
+export interface Commons {
+  readonly holdings: Holdings
+  /** [answers-are-reserved]: what is left for large answers. Small ones never wait for other users. */
+  readonly answers: { unreservedBytes: number }
 }
 
 export class Budget {
@@ -159,76 +224,135 @@ export class Budget {
   /** [watches-pay-apart] */
   readonly watchMs: Rate
   readonly newActors: Rate
-  readonly #heldBytes: number
+  readonly holdings: Holdings
+  readonly group: Budget | undefined
+  readonly #limits: Allowance
+  readonly #answers: Commons['answers']
   readonly #turns = new Fifo<Turn>()
+  /** Milliseconds by method [debt-stops-its-method]. */
+  readonly #debts = new Map<string, number>()
   #timer: NodeJS.Timeout | undefined
-  #held = 0
+  #repayment: NodeJS.Timeout | undefined
   #reserved = 0
+  #reservations = 0
+  /** Its first turn is in the queue of its group. */
+  #isAtGroup = false
 
-  constructor(limits: UserBudget) {
-    this.#heldBytes = limits.heldBytes
-    this.requests = new Rate(limits, 'requestsPerSecond', 5)
-    this.bytes = new Rate(limits, 'bytesPerSecond', 5)
+  constructor(limits: Allowance, commons: Commons, group?: Budget) {
+    this.#limits = limits
+    this.#answers = commons.answers
+    this.group = group
+    const refusal = () => beyond(limits, 'heldBytes')
+    this.holdings = new Holdings({ bytes: limits.heldBytes }, refusal, (group ?? commons).holdings)
+    this.requests = new Rate(limits, 'requestsPerSecond', group?.requests, 5)
+    this.bytes = new Rate(limits, 'bytesPerSecond', group?.bytes, 5)
     // Times save up more, because a garbage collection counts for whoever it interrupts.
-    this.callMs = new PacedRate(limits, 'callMsPerSecond', 20)
-    this.watchMs = new Rate(limits, 'watchMsPerSecond', 20)
-    this.newActors = new Rate(limits, 'newActorsPerMinute', 1, 'minute')
+    this.callMs = new PacedRate(limits, 'callMsPerSecond', group?.callMs, 20)
+    this.watchMs = new Rate(limits, 'watchMsPerSecond', group?.watchMs, 20)
+    this.newActors = new Rate(limits, 'newActorsPerMinute', group?.newActors, 1, 'minute')
   }
 
   /** Whether a new budget would be the same. */
   get isUnused(): boolean {
     const rates = [this.requests, this.bytes, this.callMs, this.watchMs, this.newActors]
-    return this.#held === 0 && rates.every(({ isFull }) => isFull)
+    return this.holdings.isEmpty && this.#debts.size === 0 && rates.every(({ isFull }) => isFull)
   }
 
-  /** Throws RequestRefused unless the user can afford another request. */
+  /** Throws RequestRefused unless the rates allow another request. */
   check(): void {
     this.#deepest.check()
     this.requests.check(1)
-    this.checkRoom('request')
+    this.group?.check()
   }
 
-  checkRoom(what: keyof typeof SHARES): void {
-    if (this.#held > this.#heldBytes * SHARES[what]) throw beyond('heldBytes')
+  checkRoom(purpose: Purpose): void {
+    this.holdings.makeRoom(purpose)
   }
 
   /** For a result that has arrived. That of a write is dropped only to save memory, because it may be the only one. */
   checkAnswer(isRead: boolean): void {
     this.checkRoom('underWay')
-    if (isRead && this.bytes.waitMs() > TURN_MS) throw this.bytes.refusal()
+    for (const { bytes } of [this, this.group ?? this])
+      if (isRead && bytes.waitMs() > TURN_MS) throw bytes.refusal()
+  }
+
+  /** The user has ordered the first value of a watch like an answer. Others cause the next ones [watches-pay-apart]. */
+  rateForValue(before: object | undefined): Rate {
+    return before === undefined ? this.callMs : this.watchMs
   }
 
   hold(first: number): Holding {
-    let held = 0
-    const holding: Holding = (bytes) => {
-      this.#held += bytes - held
-      held = bytes
+    return this.holdings.hold(first)
+  }
+
+  /** Pays for work that a call of that method has caused [debt-stops-its-method]. */
+  payForWork(method: string, ms: number): void {
+    const most = DEBT_SECONDS.most * this.#limits.callMsPerSecond
+    this.#debts.set(method, Math.min(most, (this.#debts.get(method) ?? 0) + ms))
+    this.#repay()
+    this.group?.payForWork(method, ms)
+  }
+
+  /** Throws RequestRefused while the work of that method is not paid off. */
+  checkWork(method: string): void {
+    const seconds = (this.#debts.get(method) ?? 0) / this.#limits.callMsPerSecond - DEBT_SECONDS.tolerated
+    if (seconds > 0) throw beyond(this.#limits, 'callMsPerSecond', 1000 * seconds)
+    this.group?.checkWork(method)
+  }
+
+  /** Small debts come first, so that cheap methods stay open. */
+  #repay(): void {
+    const kept = DEBT_SECONDS.kept * this.#limits.callMsPerSecond
+    for (const [method, debt] of [...this.#debts].sort((a, b) => a[1] - b[1])) {
+      const paid = Math.min(debt, Math.max(0, this.callMs.savings - kept))
+      this.callMs.withdraw(paid)
+      if (paid < debt) this.#debts.set(method, debt - paid)
+      else this.#debts.delete(method)
     }
-    holding(first)
-    return holding
+    if (this.#debts.size === 0) return
+    this.#repayment ??= setTimeout(() => {
+      this.#repayment = undefined
+      this.#repay()
+    }, REPAY_MS).unref()
   }
 
   /** [answers-are-reserved]. Returns the function to call when the answer is paid. */
-  reserve(bytes: number): () => void {
-    let reserved = bytes
+  reserve(bytes: number, expected?: Expected): () => void {
+    let isReserved = true
     const release = (): void => {
       clearTimeout(timer)
-      this.#reserved -= reserved
-      reserved = 0
-      if (this.#turns.size > 0) queueMicrotask(this.#advance)
+      if (expected !== undefined) expected.isCostly ??= false
+      if (isReserved) this.#countReservation(bytes, -1)
+      isReserved = false
     }
     const timer = setTimeout(release, RESERVED_MS)
-    this.#reserved += bytes
+    this.#countReservation(bytes, 1)
     return release
   }
 
+  #countReservation(bytes: number, sign: 1 | -1): void {
+    this.#reserved += sign * bytes
+    this.#reservations += sign
+    if (sign < 0 && this.#turns.size > 0) queueMicrotask(this.#advance)
+    if (this.group !== undefined) this.group.#countReservation(bytes, sign)
+    else if (bytes > ANSWER_BYTES.least) this.#answers.unreservedBytes -= sign * bytes
+  }
+
   /** Runs `work` after all that came before, once there is no debt. Rejects with RequestRefused if that takes seconds. */
-  inTurn<Result>(needs: Turn['needs'], work: () => Result | Promise<Result>): Promise<Result> {
+  inTurn<Result>(
+    needs: Turn['needs'],
+    work: () => Result | Promise<Result>,
+    expected?: Expected,
+  ): Promise<Result> {
     return new Promise((resolve, refuse) => {
-      const run = (): void => resolve((async () => work())())
-      this.#turns.push({ needs, until: performance.now() + TURN_MS, run, refuse })
-      if (this.#turns.size === 1) this.#advance()
+      const end: Turn['end'] = (refusal) => (refusal ? refuse(refusal) : resolve((async () => work())()))
+      this.#queue({ needs, expected, until: performance.now() + TURN_MS, end })
     })
+  }
+
+  #queue(turn: Turn): void {
+    this.#turns.push(turn)
+    if (this.#turns.size === 1) this.#advance()
   }
 
   /** For work that is under way, and so cannot wait behind the turns. It begins at once unless a pause is due. */
@@ -244,7 +368,7 @@ export class Budget {
   }
 
   readonly #advance = (): void => {
-    for (let turn = this.#turns.first; turn !== undefined; turn = this.#turns.first) {
+    for (let turn = this.#turns.first; turn !== undefined && !this.#isAtGroup; turn = this.#turns.first) {
       clearTimeout(this.#timer)
       const obstacle = this.#obstacleOf(turn)
       const leftMs = turn.until - performance.now()
@@ -254,19 +378,41 @@ export class Budget {
         return
       }
       this.#turns.shift()
-      if (obstacle === undefined) turn.run()
-      else turn.refuse(obstacle.refusal())
+      if (obstacle !== undefined) turn.end(obstacle.refusal())
+      else if (this.group !== undefined) this.#passOn(turn, this.group)
+      else turn.end(waitMs > 0 && this.#limits.isGroup ? this.callMs.refusal() : undefined)
     }
   }
 
-  #obstacleOf({ needs }: Turn): Pick<Rate, 'waitMs' | 'refusal'> | undefined {
+  #passOn(turn: Turn, group: Budget): void {
+    this.#isAtGroup = true
+    const end: Turn['end'] = (refusal) => {
+      turn.end(refusal)
+      this.#isAtGroup = false
+      if (this.#turns.size > 0) queueMicrotask(this.#advance)
+    }
+    group.#queue({ ...turn, end })
+  }
+
+  #obstacleOf({ needs, expected }: Turn): Pick<Rate, 'waitMs' | 'refusal'> | undefined {
     const deepest = this.#deepest
     if (deepest.waitMs() > 0) return deepest
     if (needs === 'request' && this.requests.waitMs(1) > 0) return this.requests
-    if (needs === 'request' || needs === 'time' || this.#reserved === 0) return undefined
+    if (needs === 'request' || needs === 'time') return undefined
+    if (answerBytesOf(expected) > ANSWER_BYTES.least && this.#answers.unreservedBytes <= 0)
+      return { waitMs: () => LOOK_MS, refusal: gatewayFull }
+    if (this.#reservations === 0) return undefined
     // Who is short of time gets one answer after the other. Many at once would stall their host, and then be paid off.
-    const isShort = this.callMs.isLow || (needs === 'value' && this.watchMs.isLow)
-    if (!isShort && this.#reserved < this.#heldBytes * RESERVED_SHARE) return undefined
-    return { waitMs: () => RESERVED_MS, refusal: () => beyond('heldBytes') }
+    const isCostly = expected !== undefined && expected.isCostly !== false
+    const isShort =
+      isCostly || this.callMs.isAtPeak || this.callMs.isLow || (needs === 'value' && this.watchMs.isLow)
+    const { isGroup, heldBytes, callMsPerSecond } = this.#limits
+    const mostCalls = isGroup
+      ? callMsPerSecond / GROUP_MS_PER_CALL[isShort ? 'short' : 'usual']
+      : isShort
+        ? 1
+        : Infinity
+    if (this.#reservations < mostCalls && this.#reserved < heldBytes * RESERVED_SHARE) return undefined
+    return { waitMs: () => RESERVED_MS, refusal: () => beyond(this.#limits, 'heldBytes') }
   }
 }

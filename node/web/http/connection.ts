@@ -165,7 +165,7 @@ export class ClientConnection {
     const login = await guard.identify(request, before?.login)
     if (!this.#socket.isOpen) return
     const { user } = login
-    const budget = before?.budget ?? guard.seats.assign(this.#seat, user.id, 'connection')
+    const budget = before?.budget ?? guard.seats.assign(this.#seat, login.account, 'connection')
     if (before === undefined) this.#socket.chargeTo(budget)
     this.#client = { login, budget, session }
     await Promise.all(
@@ -349,7 +349,7 @@ export class ClientConnection {
     try {
       const { budget } = this.#client!
       budget.checkRoom('underWay')
-      budget.watchMs.time(() => {
+      budget.rateForValue(sent).time(() => {
         const body = sent === undefined ? wholeText(state, 'devalue') : patchText(sent, state)
         const change = body === undefined ? 'status' : 'patch'
         this.#socket.send({ kind: sent === undefined ? 'value' : change, id, live, restarts }, body)

@@ -24,9 +24,23 @@ function forJson(this: Readonly<Record<string, unknown>>, key: string, converted
 
 type State = WatchState<unknown>
 
-// Weak, so that an encoding is freed once no client holds its value.
-const wholes = { json: new WeakMap<object, string>(), devalue: new WeakMap<object, string>() }
-const patches = new WeakMap<object, WeakMap<object, string | undefined>>()
+/** Clients get a value at about the same time. Its text can be six times as large, and no budget pays for keeping it. */
+const SHARED_MS = 250
+
+interface Texts extends Record<Encoding, WeakMap<object, string>> {
+  readonly patches: WeakMap<object, WeakMap<object, string | undefined>>
+}
+
+let recent: Texts | undefined
+
+function recentTexts(): Texts {
+  if (recent !== undefined) return recent
+  recent = { json: new WeakMap(), devalue: new WeakMap(), patches: new WeakMap() }
+  setTimeout(() => {
+    recent = undefined
+  }, SHARED_MS).unref()
+  return recent
+}
 
 const keyOf = (state: State): object => (isObject(state.value) ? state.value : state)
 
@@ -37,11 +51,11 @@ function once<Made>(known: WeakMap<object, Made>, state: State, make: () => Made
 }
 
 export const wholeText = (state: State, encoding: Encoding): string =>
-  once(wholes[encoding], state, () => encodeValue(state.value, encoding))
+  once(recentTexts()[encoding], state, () => encodeValue(state.value, encoding))
 
 /** Undefined if the values are equal. */
 export function patchText(before: State, after: State): string | undefined {
-  const toAfter = once(patches, after, () => new WeakMap())
+  const toAfter = once(recentTexts().patches, after, () => new WeakMap())
   return once(toAfter, before, () => {
     const patch = difference(before.value, after.value)
     return patch && encodeBody(patch)

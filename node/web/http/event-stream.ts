@@ -25,6 +25,7 @@ export async function eventStream(
   } = guard
   const { budget, encoding } = admitted
   seats.checkOpen()
+  if (seat.evicted) throw seat.evicted
   const unread = budget.hold(0)
   let newest: State
   let sent: State | undefined
@@ -55,7 +56,7 @@ export async function eventStream(
     try {
       if (sent === newest) return
       budget.checkRoom('underWay')
-      budget.watchMs.time(() => {
+      budget.rateForValue(sent).time(() => {
         const events = eventsBetween(sent, newest, encoding)
         sent = newest
         send(events)

@@ -15,7 +15,8 @@ import type { MeshNode } from '../../api/node.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import type { Watch } from '../../api/watch.ts'
-import { ANSWER_BYTES, type Budget, BYTES_OF } from './budget.ts'
+import { Accounts, accountOf, digestOf } from './accounts.ts'
+import { ANSWER_BYTES, answerBytesOf, type Budget, BYTES_OF, type Expected } from './budget.ts'
 import { decodeValue, type Encoding } from './decode.ts'
 import { encodeValue } from './encode.ts'
 import { type Access, type Exposed, type GatewayUser, isSchema, USER } from './expose.ts'
@@ -45,6 +46,8 @@ export interface Login {
   readonly user: GatewayUser
   /** A copy of the user, because the app may change its object in place. */
   readonly asIdentified: GatewayUser
+  /** Names the budgets of the user and the group. */
+  readonly account: string
   readonly request: Request
   /** As `Date.now()`, or Infinity. */
   readonly expiresAt: number
@@ -94,8 +97,9 @@ export class Guard {
   /** Classes whose `allow` has read `exists`. The others are spared a round trip to the actor's host. */
   readonly #readsExists = new Set<Exposed>()
   readonly #rechecks: Rechecks
-  /** By type and method [answers-are-reserved]. */
-  readonly #largestAnswers = new Map<string, number>()
+  readonly #stopCharges: () => void
+  /** By type and method. `digest` is its part of a payer. */
+  readonly #methods = new Map<string, Expected & { readonly digest: string }>()
   /** Two generations, of which the older one is dropped as a whole. */
   #knownActors = { newer: new Set<string>(), older: new Set<string>() }
 
@@ -103,15 +107,21 @@ export class Guard {
   constructor(node: MeshNode, settings: Settings) {
     this.node = node
     this.settings = settings
-    this.seats = new Seats(settings)
+    const accounts = new Accounts(node, settings)
+    this.seats = new Seats(settings, accounts)
     this.#rechecks = new Rechecks(node, settings.limits.sendTimeoutMs)
     for (const [name, exposed] of Object.entries(settings.actors))
       this.#types.set(name, { exposed, info: checkedType(node, name, exposed) })
     for (const [name, exposed] of Object.entries(settings.lists))
       this.#lists.set(name, new ServedList(node, name, exposed))
+    for (const { exposed, info } of this.#types.values())
+      for (const method of Object.keys(exposed.methods)) this.#methodOf({ type: info.name, method })
+    const byDigest = new Map(this.#methods.values().map((method) => [method.digest, method]))
+    this.#stopCharges = node.on('charged', ({ costs }) => accounts.charge(costs, byDigest))
   }
 
   close(): Promise<void> {
+    this.#stopCharges()
     this.#rechecks.close()
     return this.seats.close()
   }
@@ -130,21 +140,30 @@ export class Guard {
   async identify(request: Request, before?: Login): Promise<Login> {
     const { version } = this.#rechecks
     const given = (await this.settings.user(request, this.node)) as
-      | (GatewayUser & { loginExpiresAt?: unknown })
+      | (GatewayUser & { loginExpiresAt?: unknown; budgetGroup?: unknown })
       | null
       | undefined
     if (!given) throw new RequestRefused('UNAUTHENTICATED', 'Sign in first.')
-    const { loginExpiresAt, ...rest } = given
-    const user = Object.hasOwn(given, 'loginExpiresAt') ? rest : given
+    const { loginExpiresAt, budgetGroup, ...rest } = given
+    const user = Object.hasOwn(given, 'loginExpiresAt') || Object.hasOwn(given, 'budgetGroup') ? rest : given
     const expiresAt = timeOf(loginExpiresAt)
     if (expiresAt <= Date.now()) throw expired()
     if (typeof user.id !== 'string' || user.id === '')
       throw new BadInputError("the gateway's user has no id: return { id: 'a text' }, or undefined")
     checkDefined(given, ['loginExpiresAt'], 'user()', 'for a login without an end')
+    checkDefined(given, ['budgetGroup'], 'user()', 'for a user without a group')
+    if (budgetGroup !== undefined && typeof budgetGroup !== 'string')
+      throw new BadInputError(
+        "the user's budgetGroup is no text: give one such as 'visitors', or leave it out",
+      )
+    const account = accountOf(user.id, budgetGroup)
     const asIdentified = snapshot({ ...user })
-    if (before !== undefined && !isDeepStrictEqual(asIdentified, before.asIdentified))
+    if (
+      before !== undefined &&
+      (account !== before.account || !isDeepStrictEqual(asIdentified, before.asIdentified))
+    )
       throw new RequestRefused('UNAUTHENTICATED', 'The user has changed. Connect again.')
-    return { user, asIdentified, request, expiresAt, version }
+    return { user, asIdentified, account, request, expiresAt, version }
   }
 
   /**
@@ -241,17 +260,19 @@ export class Guard {
   async admit(asked: Asked, read: () => string | Promise<string>): Promise<Admitted> {
     const { login, budget, wish, visit } = asked
     const { version } = this.#rechecks
-    if (wish.kind === 'watch') budget.watchMs.check()
-    let permission = await this.#allow(login.user, wish)
+    this.#checkDebts(asked)
+    let permission = await budget.callMs.time(() => this.#allow(login.user, wish))
     const allowedAt = performance.now()
     const body = await read()
     const holding = budget.hold(BYTES_OF.request + body.length)
     visit.whenAnswered(() => holding(0))
-    const { args, bytes } = await budget.inTurn(wish.kind === 'watch' ? 'value' : 'answer', () => {
-      if (wish.kind === 'watch') budget.watchMs.check()
-      visit.whenAnswered(budget.reserve(this.#largestAnswers.get(methodOf(wish)) ?? ANSWER_BYTES.unknown))
+    const expected = this.#methodOf(wish)
+    const begin = () => {
+      this.#checkDebts(asked)
+      visit.whenAnswered(budget.reserve(answerBytesOf(expected), expected))
       return this.argumentsOf(asked, body)
-    })
+    }
+    const { args, bytes } = await budget.inTurn(wish.kind === 'watch' ? 'value' : 'answer', begin, expected)
     holding(BYTES_OF.request + bytes)
     if (performance.now() - allowedAt > PERMISSION_MS) {
       await this.identify(login.request, login)
@@ -261,6 +282,18 @@ export class Guard {
     const query =
       exposed instanceof ServedList ? await exposed.queryFor(login.user, method!, args) : undefined
     return { ...asked, ...permission, query, args, bytes, version }
+  }
+
+  #methodOf({ type, method }: Pick<Wish, 'type' | 'method'>): Expected & { readonly digest: string } {
+    const name = `${type}/${method}`
+    if (!this.#methods.has(name))
+      this.#methods.set(name, { digest: digestOf(`${this.settings.path} ${name}`) })
+    return this.#methods.get(name)!
+  }
+
+  #checkDebts({ budget, wish }: Asked): void {
+    if (wish.kind === 'watch') budget.watchMs.check()
+    else budget.checkWork(this.#methodOf(wish).digest)
   }
 
   /** For a watch or a presence that lasts. Rejects if it has to end. */
@@ -337,7 +370,7 @@ export class Guard {
   /** Keys belong to their user: nobody can get, or block, the result of another. */
   async call(admitted: Admitted, { idempotencyKey, session }: Keys): Promise<unknown> {
     const {
-      login: { user },
+      login: { user, account },
       budget,
       wish,
       args,
@@ -353,6 +386,7 @@ export class Guard {
       return await this.node.call(wish.type, wish.name, wish.method!, args, {
         mustExist: mustExist || isUnpaid,
         onCost: budget.callMs.payHost,
+        payer: this.#methodOf(wish).digest + account,
         ...(idempotencyKey !== undefined && { idempotencyKey }),
         ...(session !== undefined && { session }),
         keyOwner: JSON.stringify(['gateway', user.id]),
@@ -360,7 +394,7 @@ export class Guard {
     } catch (error) {
       if (!isUnpaid || !(error instanceof NotFoundError)) throw error
       if (error.executed === 'no') visit.changedNothing()
-      throw budget.newActors.refusal(1)
+      throw (budget.newActors.lacking(1) ?? budget.newActors).refusal(1)
     }
   }
 
@@ -369,7 +403,7 @@ export class Guard {
     const actor = subjectOf(wish.type, wish.name)
     const { newer, older } = this.#knownActors
     if (!newer.has(actor) && !older.has(actor)) {
-      if (budget.newActors.waitMs(1) > 0) return false
+      if (budget.newActors.lacking(1)) return false
       budget.newActors.pay(1)
     }
     if (newer.add(actor).size >= KNOWN_ACTORS / 2) this.#knownActors = { newer: new Set(), older: newer }
@@ -396,9 +430,9 @@ export class Guard {
   }
 
   #payForAnswer({ budget, wish }: Asked, bytes: number): void {
-    const method = methodOf(wish)
+    const expected = this.#methodOf(wish)
     budget.bytes.pay(bytes)
-    this.#largestAnswers.set(method, Math.max(bytes, this.#largestAnswers.get(method) ?? ANSWER_BYTES.least))
+    expected.answerBytes = Math.max(bytes, expected.answerBytes ?? ANSWER_BYTES.least)
   }
 
   /** `end` is called if the user cannot afford the watch any more, and must close it. */
@@ -428,8 +462,6 @@ export class Guard {
 }
 
 const typeOfList = (name: string): string => `${LISTS}/${name}`
-
-const methodOf = ({ type, method }: Wish): string => `${type}/${method}`
 
 const expired = (): RequestRefused => new RequestRefused('UNAUTHENTICATED', 'The login has expired.')
 

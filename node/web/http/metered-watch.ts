@@ -1,4 +1,4 @@
-// Has a user pay for a watch: the time of its method at the host, and the memory of its value.
+// Has a user pay for a watch: the time of its method at the host, and the memory of its value and its inputs.
 
 import { weigh } from '../../../checkpoint/records/pieces.ts'
 import { isObject } from '../../actors/execute/diff.ts'
@@ -7,6 +7,9 @@ import type { Budget } from './budget.ts'
 
 /** Weighing visits the whole value, which a patch does not. So it waits for a second, or for this much work at the host. */
 const WEIGH = { afterMs: 1000, afterCostMs: 1 }
+
+/** An input of a live query is at its own host, and both encoded and decoded at that of the query. */
+const INPUT_COPIES = 3
 
 /** Equal watches share their values. */
 const weights = new WeakMap<object, number>()
@@ -25,6 +28,8 @@ export function meter(
   onFirst: (bytes: number) => void,
 ): void {
   const holding = budget.hold(0)
+  const forInputs = budget.hold(0)
+  let heldForInputs = 0
   let newest: unknown
   let held: number | undefined
   let costMs = 0
@@ -47,7 +52,13 @@ export function meter(
     if (before === undefined) onFirst(held)
     if (held > (before ?? 0)) orEnd(() => budget.checkRoom('watch'))
   }
-  watch.relay((ms) => {
+  watch.relay((ms, inputBytes) => {
+    if (inputBytes !== undefined && !hasEnded) {
+      forInputs(INPUT_COPIES * inputBytes)
+      if (inputBytes > heldForInputs) orEnd(() => budget.checkRoom('watch'))
+      heldForInputs = inputBytes
+    }
+    if (ms === 0) return
     budget.watchMs.payHost(ms)
     costMs += ms
     orEnd(() => budget.watchMs.check())
@@ -59,6 +70,7 @@ export function meter(
     if (isOver) {
       clearTimeout(timer)
       holding(0)
+      forInputs(0)
     } else if (held === undefined) update()
     else timer ??= setTimeout(update, WEIGH.afterMs).unref()
   })

@@ -18,9 +18,9 @@ import { LISTS } from './protocol.ts'
 export interface GatewayLimits {
   /** Of a body or a message. A part that occurs twice counts twice. Default 1 MiB. */
   readonly maxMessageBytes: number
-  /** WebSockets, event streams and unanswered requests of all users. Default 10,000. */
+  /** WebSockets and event streams of all users. Default 10,000. */
   readonly maxConnections: number
-  /** The same before their user is known. Default 512. */
+  /** Connections and requests whose user is not known yet. Default 512. */
   readonly maxStrangers: number
   /** Time for a client to send a body, or its token, and for the app to check an access again. Default 10,000. */
   readonly sendTimeoutMs: number
@@ -38,7 +38,7 @@ export interface UserBudget {
   readonly requestsPerSecond: number
   /** Arguments, results, and the first values of watches. Five seconds can be saved up. Default 2 MiB. */
   readonly bytesPerSecond: number
-  /** Time for decoding, schemas, called methods and encoding. Twenty seconds can be saved up. Default 25. */
+  /** Time for calls and all that they cause, such as index rows and workflows. Twenty seconds can be saved up. Default 25. */
   readonly callMsPerSecond: number
   /** Time for running watched methods and sending their changes. Twenty seconds can be saved up. Default 50. */
   readonly watchMsPerSecond: number
@@ -46,17 +46,25 @@ export interface UserBudget {
   readonly newActorsPerMinute: number
 }
 
-/** What `user` returns: the user, and perhaps when the login ends. Methods and `allow` do not get that field. */
-type Login = (GatewayUser & { readonly loginExpiresAt?: Date }) | null | undefined
+/** What `user` returns: the user, and what only the gateway needs to know. */
+type Login = (GatewayUser & ForGateway) | null | undefined
+
+/** Methods and `allow` do not get these fields. */
+interface ForGateway {
+  /** When the connections of this login end, with 401. */
+  readonly loginExpiresAt?: Date
+  /** All users with the same one also share a budget: `'visitors'` for those without an account, or a tenant's ID. */
+  readonly budgetGroup?: string
+}
 
 export type Identified = Login | Promise<Login>
 
 /** The user that `allow`, `range` and methods get. */
-type UserOf<Found> = WithoutExpiry<NonNullable<Awaited<Found>>>
-type WithoutExpiry<User> = User extends unknown
-  ? 'loginExpiresAt' extends keyof User
-    ? Omit<User, 'loginExpiresAt'>
-    : User
+type UserOf<Found> = ForApp<NonNullable<Awaited<Found>>>
+type ForApp<User> = User extends unknown
+  ? [keyof ForGateway & keyof User] extends [never]
+    ? User
+    : Omit<User, keyof ForGateway>
   : never
 
 /** Options of `createGateway`. */
@@ -82,6 +90,11 @@ export interface GatewayOptions<
   readonly origins?: readonly string[]
   readonly limits?: Partial<GatewayLimits>
   readonly budget?: Partial<UserBudget>
+  /**
+   * What all users of a `budgetGroup` may cost together, by its name. `default` is for every group. Without it, a group has
+   * four times the rates of a user, and half of the memory that the peer has for clients.
+   */
+  readonly groupBudgets?: Readonly<Record<string, Partial<UserBudget>>>
   /** Gets each error that a client sees only as `INTERNAL`. Default: `console.error`. */
   readonly onError?: (error: unknown) => void
 }
@@ -152,6 +165,14 @@ export function settingsOf(options: GatewayOptions): Settings {
     throw new BadInputError(`actors.${LISTS} would have the URLs of the option "lists": give it another name`)
   const limits = numbersOf('limits', LIMITS, options.limits, MAX_TIMER_MS)
   const budget = numbersOf('budget', BUDGET, options.budget, MAX_BUDGET)
+  const { groupBudgets = {} } = options
+  for (const [name, given] of Object.entries(groupBudgets)) {
+    if (typeof given !== 'object')
+      throw new BadInputError(
+        `groupBudgets.${name} is no budget: write { visitors: { requestsPerSecond: 1000 } }`,
+      )
+    numbersOf(`groupBudgets.${name}`, BUDGET, given, MAX_BUDGET)
+  }
   if (URL.parse(path, 'http://host')?.pathname !== path)
     throw new BadInputError(`path is "${path}": give the path of a URL, such as /mesh`)
   for (const origin of origins)
@@ -159,7 +180,17 @@ export function settingsOf(options: GatewayOptions): Settings {
       throw new BadInputError(
         `origins has "${origin}": name each site without a path, such as https://example.com`,
       )
-  const settings = { user, actors, lists, path: path.replace(/\/$/, ''), origins, limits, budget, onError }
+  const settings = {
+    user,
+    actors,
+    lists,
+    path: path.replace(/\/$/, ''),
+    origins,
+    limits,
+    budget,
+    groupBudgets,
+    onError,
+  }
   checkNames(options, settings, 'options')
   return settings
 }

@@ -3,8 +3,9 @@
 
 import type { Writable } from 'node:stream'
 import { Fifo } from '../../scheduling/fifo.ts'
-import { type Budget, BYTES_OF, type Holding } from './budget.ts'
+import { type Budget, BYTES_OF } from './budget.ts'
 import { MAX_LINE } from './decode.ts'
+import type { Holding } from './holdings.ts'
 import type { GatewayLimits } from './options.ts'
 import { BEAT_MS, encodeMessage, type GatewayMessage } from './protocol.ts'
 import type { Socket } from './stream-socket.ts'

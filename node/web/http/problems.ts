@@ -31,6 +31,9 @@ export class RequestRefused extends Error {
 export const wrongMethod = (): RequestRefused =>
   new RequestRefused('METHOD_NOT_ALLOWED', 'Use POST, or GET for a read.')
 
+export const gatewayFull = (): RequestRefused =>
+  new RequestRefused('UNAVAILABLE', 'This gateway is full. Try another one.')
+
 export const forbidden = (): RequestRefused => new RequestRefused('FORBIDDEN', 'You may not do this.')
 
 type Shown = readonly [status: number, code: string, detail: string]

@@ -188,9 +188,10 @@ describe.each(['attach', 'fetch'])('HTTP through %s', (way) => {
     const { ask, json, gateway } = await start({ limits: { maxConnections: 2 } })
     const ada = await ask('Room/lobby/view', undefined, EVENTS)
     const bob = await ask('Room/lobby/view', undefined, { ...EVENTS, authorization: 'Bearer bob' })
-    expect(await json('Room/lobby/view')).toMatchObject({ status: 503 })
+    const third = async () => (await ask('Room/lobby/view', undefined, EVENTS)).status
+    expect([await third(), await json('Room/lobby/view')]).toEqual([503, []])
     await ada.body!.cancel()
-    await expect.poll(() => json('Room/lobby/view')).toEqual([])
+    await expect.poll(third).toBe(200)
     await gateway.close()
     expect(await bob.text()).toContain('UNAVAILABLE')
     expect(await json('Room/lobby/view')).toMatchObject({ status: 503 })

@@ -33,8 +33,6 @@ export interface Reply {
   readonly status: number
   readonly headers: Record<string, string>
   readonly body: string | ReadableStream<Uint8Array> | null
-  /** A refusal that has cost no budget anything. */
-  readonly isUnpaid?: boolean
   /** Pays for the rest of the body, if that is still read. */
   readonly payer?: Budget | undefined
 }
@@ -64,7 +62,7 @@ export async function answer(
   } catch (error) {
     const refusal = visit.failed(error, (problem) => problemReply(problem, encodingOf(request)))
     seat?.budget?.bytes.pay(refusal.body.length)
-    reply = { ...refusal, isUnpaid: seat?.budget === undefined }
+    reply = refusal
   }
   if (seat?.budget && typeof reply.body === 'string' && reply.body.length > PIECE_BYTES) {
     const bytes = Buffer.from(reply.body)
@@ -72,6 +70,7 @@ export async function answer(
     reply = { ...reply, body: inPieces(bytes, guard, seat, seat.budget) }
   }
   if (seat !== undefined && !(reply.body instanceof ReadableStream)) guard.seats.free(seat)
+  if (reply.status >= 400 && seat?.budget === undefined) await guard.seats.beforeRefusal()
   const origin = request.headers.get('origin')
   if (origin !== null && guard.settings.origins.includes(origin)) {
     reply.headers['access-control-allow-origin'] = origin
@@ -98,7 +97,7 @@ async function serve(
   const isGet = method === 'GET'
   const login = await guard.identify(request)
   const isWatch = isGet && headers.get('accept')?.includes(EVENTS)
-  const budget = guard.seats.assign(seat, login.user.id, isWatch ? 'connection' : 'request')
+  const budget = guard.seats.assign(seat, login.account, isWatch ? 'connection' : 'request')
   const wish = guard.find(isWatch ? 'watch' : 'call', asked)
   visit.concerns(wish, headers)
   if (!isGet && method !== 'POST') {
@@ -125,8 +124,8 @@ async function serve(
 
 /** Strangers do not learn what is exposed. */
 async function serveDescription(guard: Guard, request: Request, seat: Seat): Promise<Reply> {
-  const { user } = await guard.identify(request)
-  const budget = guard.seats.assign(seat, user.id, 'request')
+  const { account } = await guard.identify(request)
+  const budget = guard.seats.assign(seat, account, 'request')
   const body = await guard.description()
   budget.checkAnswer(true)
   budget.bytes.pay(body.length)
@@ -140,8 +139,8 @@ async function serveStream(guard: Guard, request: Request, read: ReadBody, seat:
   const streams = Streams.of(guard.node)
   const address = headers.get(STREAM_HEADER)
   if (address !== null) {
-    const { user } = await guard.identify(request)
-    const budget = guard.seats.assign(seat, user.id, 'request')
+    const { user, account } = await guard.identify(request)
+    const budget = guard.seats.assign(seat, account, 'request')
     const batch = await bodyOf(headers, read, limits, seat)
     // Hundreds of requests can be admitted before the first of their bodies is paid.
     const holding = budget.hold(batch.length)
@@ -195,6 +194,7 @@ async function bodyOf(headers: Headers, read: ReadBody, limits: GatewayLimits, s
   const late = (): void => reject(new RequestRefused('TOO_SLOW', `Send the body within ${sendTimeoutMs} ms.`))
   const timer = setTimeout(late, sendTimeoutMs)
   if (budget === undefined) seat.end = reject // [strangers-make-room]
+  const stopEviction = budget?.holdings.onEviction(reject)
   read((chunk) => {
     if (isOver) return false
     const cost = chunk.length + BYTES_OF.chunk
@@ -221,6 +221,7 @@ async function bodyOf(headers: Headers, read: ReadBody, limits: GatewayLimits, s
     chunks.length = 0
     clearTimeout(timer)
     holding?.(0)
+    stopEviction?.()
   }
 }
 
@@ -229,18 +230,22 @@ function inPieces(bytes: Uint8Array, guard: Guard, seat: Seat, budget: Budget): 
   const holding = budget.hold(bytes.length)
   let at = 0
   let stalled: NodeJS.Timeout
+  let stopEviction: () => void
   const stop = (): void => {
     clearTimeout(stalled)
+    stopEviction()
     holding(0)
     guard.seats.free(seat)
   }
   return new ReadableStream(
     {
       start(stream) {
-        stalled = setTimeout(() => {
+        const drop = (why = new Error('the client reads nothing')): void => {
           stop()
-          stream.error(new Error('the client reads nothing'))
-        }, guard.settings.limits.readTimeoutMs).unref()
+          stream.error(why)
+        }
+        stalled = setTimeout(drop, guard.settings.limits.readTimeoutMs).unref()
+        stopEviction = budget.holdings.onEviction(drop)
       },
       pull(stream) {
         stalled.refresh()

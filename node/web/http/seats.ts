@@ -1,25 +1,26 @@
-// Knows what clients hold open: each WebSocket, event stream and unanswered request has a seat, and each user a budget.
+// Knows what clients hold open: each WebSocket, event stream and unanswered request has a seat.
 //
 // - [strangers-make-room] Seats without a login have a pool of their own. When it is full, the address with the most
 //   loses its oldest connection. Refusing the newest would let silent connections keep everybody out.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TokenBucket } from 'limiter'
-import { Budget, BYTES_OF, type Holding } from './budget.ts'
+import type { Accounts } from './accounts.ts'
+import { type Budget, BYTES_OF } from './budget.ts'
 import type { Settings } from './options.ts'
-import { RequestRefused } from './problems.ts'
+import { gatewayFull, RequestRefused } from './problems.ts'
 
 export interface Seat {
   /** Undefined until the app has identified the user. */
   budget: Budget | undefined
   /** Ends a connection that would not end by itself. */
   end: ((why: RequestRefused) => void | Promise<void>) | undefined
+  /** Why it has had to give way, perhaps before it could be ended. */
+  evicted?: RequestRefused
 }
 
 const closed = (): RequestRefused =>
   new RequestRefused('UNAVAILABLE', 'This gateway is closed. Try another one.')
-
-const full = (): RequestRefused => new RequestRefused('UNAVAILABLE', 'This gateway is full. Try another one.')
 
 const crowded = (): RequestRefused =>
   new RequestRefused('TOO_MANY_REQUESTS', 'Too many connections are waiting for their login.')
@@ -30,8 +31,8 @@ const networkOf = (address: string): string =>
 
 const NO_ADDRESS = 'unknown'
 
-/** Unused budgets are dropped when there are this many, and whenever their number has doubled. */
-const FIRST_SWEEP = 1000
+/** Requests that wait for the app's `user` may weigh this share of the memory for clients. */
+const UNIDENTIFIED_SHARE = 0.25
 const PROMPT_REFUSALS_PER_SECOND = 100
 const LATE_REFUSAL_MS = 1000
 /** So much of a refused body counts as one more refusal. */
@@ -40,20 +41,20 @@ const REFUSAL_BYTES = 16 * 1024
 export class Seats {
   readonly #settings: Settings
   readonly #taken = new Set<Seat>()
-  readonly #ofUsers = new Map<Seat, Holding>()
+  readonly #accounts: Accounts
+  /** With the function that takes the seat out of its budget. */
+  readonly #ofUsers = new Map<Seat, () => void>()
   readonly #strangers = new Map<Seat, string>()
   readonly #ofNetworks = new Map<string, Set<Seat>>()
-  /** A budget outlasts its user's connections, or connecting again would cancel a debt. */
-  readonly #budgets = new Map<string, Budget>()
   readonly #refusals = new TokenBucket({
     bucketSize: PROMPT_REFUSALS_PER_SECOND,
     tokensPerInterval: PROMPT_REFUSALS_PER_SECOND,
     interval: 'second',
   })
-  #sweepAt = FIRST_SWEEP
   #phase: 'open' | 'draining' | 'closed' = 'open'
 
-  constructor(settings: Settings) {
+  constructor(settings: Settings, accounts: Accounts) {
+    this.#accounts = accounts
     this.#settings = settings
     this.#refusals.content = PROMPT_REFUSALS_PER_SECOND
   }
@@ -65,12 +66,13 @@ export class Seats {
 
   /** `address`: undefined if a framework has the connection, or it is a Unix socket. */
   take(address: string | undefined): Seat {
-    const { maxConnections, maxStrangers } = this.#settings.limits
     if (this.#phase === 'closed') throw closed()
     const seat: Seat = { budget: undefined, end: undefined }
     const network = address && networkOf(address)
     if (network) this.#makeRoom(network)
-    if (this.#taken.size >= maxConnections + maxStrangers) throw full()
+    const unidentified = this.#taken.size - this.#ofUsers.size
+    if (unidentified * BYTES_OF.request >= this.#accounts.clientBytes * UNIDENTIFIED_SHARE)
+      throw gatewayFull()
     this.#taken.add(seat)
     if (network) this.#joinPool(seat, network)
     return seat
@@ -84,14 +86,27 @@ export class Seats {
   }
 
   /** Counts as one request of the user. */
-  assign(seat: Seat, user: string, kind: 'connection' | 'request'): Budget {
+  assign(seat: Seat, account: string, kind: 'connection' | 'request'): Budget {
     if (!this.#taken.has(seat)) throw crowded() // or the client left while the app was asked
-    if (this.#ofUsers.size >= this.#settings.limits.maxConnections) throw full()
-    const budget = this.#budgetOf(user)
-    budget.check()
+    const budget = this.#accounts.admit(account)
+    const { holdings } = budget
+    budget.checkRoom(kind)
     budget.requests.pay(1)
     this.#leavePool(seat)
-    this.#ofUsers.set(seat, budget.hold(BYTES_OF[kind]))
+    const bytes = holdings.hold(BYTES_OF[kind])
+    const connections = kind === 'connection' ? holdings.hold(1, 'connections') : undefined
+    const stopEviction =
+      connections &&
+      holdings.onEviction((why) => {
+        seat.evicted = why
+        this.free(seat)
+        void seat.end?.(why)
+      })
+    this.#ofUsers.set(seat, () => {
+      bytes(0)
+      connections?.(0)
+      stopEviction?.()
+    })
     seat.budget = budget
     return budget
   }
@@ -99,7 +114,7 @@ export class Seats {
   free(seat: Seat): void {
     this.#taken.delete(seat)
     this.#leavePool(seat)
-    this.#ofUsers.get(seat)?.(0)
+    this.#ofUsers.get(seat)?.()
     this.#ofUsers.delete(seat)
   }
 
@@ -149,14 +164,5 @@ export class Seats {
     this.#strangers.delete(seat)
     const seats = this.#ofNetworks.get(network)!
     if (seats.delete(seat) && seats.size === 0) this.#ofNetworks.delete(network)
-  }
-
-  #budgetOf(user: string): Budget {
-    if (this.#budgets.size >= this.#sweepAt) {
-      for (const [id, { isUnused }] of this.#budgets) if (isUnused) this.#budgets.delete(id)
-      this.#sweepAt = FIRST_SWEEP + 2 * this.#budgets.size
-    }
-    if (!this.#budgets.has(user)) this.#budgets.set(user, new Budget(this.#settings.budget))
-    return this.#budgets.get(user)!
   }
 }
