@@ -14,7 +14,7 @@
 //   node bench/trials.ts overload --only counters --seconds 600
 //                                                     twice the load that the mesh can serve; kinds: see overload-peer.ts
 //   node bench/trials.ts rude-user --only 'unread|watches'
-//                                                     one user attacks a gateway while 200 chat; see rude-user-attacks.ts
+//                                                     the tracker is attacked while 200 use it; see rude-user-attacks.ts
 //   node bench/trials.ts crowd --actors 1000000 --minutes 60 --only table
 //                                                     very many actors, of which few are awake; parts: see crowd.ts
 //   node bench/trials.ts soak --minutes 60 --actors 100000 --rate 300 --times 10
@@ -63,7 +63,7 @@ const TRIALS: Readonly<Record<string, Entry>> = {
   crowd: { peers: 3, run: crowd },
   overload: { peers: 3, run: overload },
   pm2: { peers: 1, times: 10, seconds: 3, run: pm2 },
-  'rude-user': { peers: 3, minutes: 1, run: rudeUser },
+  'rude-user': { peers: 3, minutes: 1, actors: 200, run: rudeUser },
   scenarios: { peers: 5, run: scenarios },
   soak: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: soak },
   tracker: { peers: 3, seconds: 10, run: tracker },

@@ -1,12 +1,15 @@
-// The attacker of the trial rude-user. It repeats each attack on several connections, and ignores Retry-After.
+// The attacker of the trial rude-user. It repeats each attack on several connections, and ignores Retry-After. It has
+// three accounts, so that its floods leave a budget for its index rows and its workflows, and a thousand cookies of visitors.
 
-import { randomUUID } from 'node:crypto'
+import { randomBytes, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { request } from 'node:http'
+import { createServer, request } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { constants, setPriority } from 'node:os'
 import { WebSocket } from 'ws'
 import { colliding } from '../../checkpoint/test-support/colliding.ts'
 import { type ClientMessage, encodeBody, encodeMessage, SUBPROTOCOL } from '../../node/web/http/protocol.ts'
+import type { Account } from './rude-user-peer.ts'
 import { sleep } from './trial.ts'
 
 const FULL = { type: 'Room', name: 'full' }
@@ -16,14 +19,20 @@ const COLLIDING = Buffer.from(
   JSON.stringify([[1], ['Set', ...numbers.map((_, at) => at + 2), ...Array(100_000).fill(2)], ...numbers]),
 )
 
+const VISITORS = 1000
+/** Slow enough that only the cost of their work can get these attacks refused. */
+const POLITE_MS = 100
+
 let url: string
+let accounts: Readonly<Record<'floods' | 'rows' | 'workflows', Account>>
+const as = (cookie: string) => ({ authorization: `Bearer ${cookie}` })
 const counts: Record<string, Record<string, number>> = {}
 
 /** Resolves with the status. */
 const post = (path: string, args: unknown[] | Buffer, more = {}): Promise<unknown> =>
   new Promise((resolve, reject) => {
-    const headers = { authorization: 'Bearer rude', 'mesh-encoding': 'devalue', ...more }
-    request(`${url}/Room/${path}`, { method: 'POST', headers }, (response) =>
+    const headers = { ...as(accounts.floods.cookie), 'mesh-encoding': 'devalue', ...more }
+    request(`${url}/${path}`, { method: 'POST', headers }, (response) =>
       response.resume().on('close', () => resolve(response.statusCode)),
     )
       .on('error', reject)
@@ -33,13 +42,16 @@ const post = (path: string, args: unknown[] | Buffer, more = {}): Promise<unknow
 type Send = (message: ClientMessage, args?: unknown[]) => void
 
 /** Without `use`, it stays silent. Resolves with the kind of the first answer. */
-async function connect(use?: (send: Send, socket: WebSocket) => void): Promise<unknown> {
+async function connect(
+  use?: (send: Send, socket: WebSocket) => void,
+  token = accounts.floods.cookie,
+): Promise<unknown> {
   const socket = new WebSocket(url, SUBPROTOCOL).on('error', () => {})
   const send: Send = (message, args) => socket.send(encodeMessage(message, args && encodeBody(args)))
   await once(socket, 'open')
   let kind = 'silent'
   if (use !== undefined) {
-    send({ kind: 'hello', session: randomUUID(), token: 'rude' })
+    send({ kind: 'hello', session: randomUUID(), token })
     kind = JSON.parse(String(await once(socket, 'message').then(([data]) => data)).split('\n')[0]!).kind
     if (kind === 'welcome') use(send, socket)
   }
@@ -48,8 +60,45 @@ async function connect(use?: (send: Send, socket: WebSocket) => void): Promise<u
   return kind
 }
 
-const ATTACKS: Record<string, readonly [connections: number, attempt: () => Promise<unknown>]> = {
-  collisions: [2, () => post('full/last', COLLIDING)],
+async function writeWords(): Promise<unknown> {
+  const { id, cookie } = accounts.rows
+  await sleep(POLITE_MS)
+  return post(
+    `Note/${id}_${randomUUID()}/write`,
+    [randomBytes(2000).toString('hex').match(/..../g)!.join(' ')],
+    as(cookie),
+  )
+}
+
+/** By connection: how often its ticket has changed. */
+const changes: number[] = []
+
+/** Each change starts a workflow, whose webhook fails and is retried. */
+async function toggleTicket(n: number): Promise<unknown> {
+  const { id, cookie } = accounts.workflows
+  const done = changes[n] ?? 0
+  const ticket = `Ticket/${id}_${n}-${Math.floor(done / 50)}`
+  await sleep(POLITE_MS)
+  const status = await (done % 50 === 0
+    ? post(`${ticket}/open`, ['again', 'low'], as(cookie))
+    : post(`${ticket}/setStatus`, [done % 2 === 0 ? 'open' : 'closed'], as(cookie)))
+  if (status === 200) changes[n] = done + 1
+  else await sleep(2000) // So its processor time is that of workflows, and not that of refusals.
+  return status
+}
+
+/** Each stays far within a user's budget. */
+async function visit(n: number): Promise<unknown> {
+  await sleep(Math.random() * SOCKET_MS)
+  if (n % 2 === 0) return post('Room/full/search', [randomUUID()], as(`visitor=${n}`))
+  return connect((send) => {
+    for (let id = 0; id < 4; id++)
+      send({ kind: 'watch', ...FULL, method: 'last', id }, [1 + ((n + id) % 200)])
+  }, `visitor=${n}`)
+}
+
+const ATTACKS: Record<string, readonly [connections: number, attempt: (n: number) => Promise<unknown>]> = {
+  collisions: [2, () => post('Room/full/last', COLLIDING)],
   unread: [
     4,
     () =>
@@ -69,30 +118,41 @@ const ATTACKS: Record<string, readonly [connections: number, attempt: () => Prom
       }),
   ],
   halves: [4, () => connect((_, socket) => socket.send(Buffer.alloc(1_000_000), { fin: false }))],
-  reads: [4, () => post('full/search', [randomUUID()])],
-  keys: [4, () => post('room-0/say', ['spam'], { 'idempotency-key': randomUUID() })],
-  actors: [4, () => post(`${randomUUID()}/say`, ['new'])],
-  checks: [4, () => post('private/last', [1])],
-  prototypes: [2, () => post('room-1/mark', ['constructor', 'keys'])],
-  logins: [4, () => post('full/last', [1], { authorization: '' })],
+  reads: [4, () => post('Room/full/search', [randomUUID()])],
+  keys: [4, () => post('Room/room-0/say', ['spam'], { 'idempotency-key': randomUUID() })],
+  actors: [4, () => post(`Room/${randomUUID()}/say`, ['new'])],
+  checks: [4, () => post('Room/private/last', [1])],
+  prototypes: [2, () => post('Room/room-1/mark', ['constructor', 'keys'])],
+  logins: [4, () => post('Room/full/last', [1], as(`session=${randomUUID()}.${'x'.repeat(43)}`))],
   strangers: [700, () => sleep((Math.random() * SOCKET_MS) / 2).then(() => connect())],
+  rows: [8, writeWords],
+  workflows: [8, toggleTicket],
+  visitors: [VISITORS, visit],
 }
 
 /** Goes on until the process ends. */
-export function attack(given: { url: string; only: string }): void {
-  url = given.url
+export async function attack(given: { url: string; only: string; accounts: typeof accounts }): Promise<void> {
+  ;({ url, accounts } = given)
+  const failing = createServer((_, response) => response.writeHead(500).end())
+  await once(failing.listen(0, '127.0.0.1'), 'listening')
+  const { id, cookie } = accounts.workflows
+  await post(
+    `User/${id}/setWebhook`,
+    [`http://127.0.0.1:${(failing.address() as AddressInfo).port}`],
+    as(cookie),
+  )
   setPriority(constants.priority.PRIORITY_LOW) // A real one has processors of its own.
   for (const [name, [connections, attempt]] of Object.entries(ATTACKS)) {
     if (!new RegExp(given.only).test(name)) continue
     const count: Record<string, number> = {}
     counts[name] = count
-    const repeat = async (): Promise<never> => {
+    const repeat = async (n: number): Promise<never> => {
       for (;;) {
-        const answer = String(await attempt().catch(() => 'broken'))
+        const answer = String(await attempt(n).catch(() => 'broken'))
         count[answer] = (count[answer] ?? 0) + 1
       }
     }
-    for (let n = 0; n < connections; n++) void repeat()
+    for (let n = 0; n < connections; n++) void repeat(n)
   }
 }
 

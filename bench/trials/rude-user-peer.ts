@@ -1,11 +1,16 @@
-// The jobs of a peer in the trial rude-user: a chat, written without a thought of attackers.
+// The jobs of a peer in the trial rude-user: the tracker, with a public chat and searchable notes that were written without
+// a thought of attackers.
 
+import { hash, randomBytes, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { fileURLToPath } from 'node:url'
+import { pino } from 'pino'
 import { z } from 'zod'
-import { Actor, createNode, type MeshNode, type NodeOptions } from '../../node/index.ts'
-import { createGateway, defineGateway, USER } from '../../node/web/http/index.ts'
+import { AppSource } from '../../node/adapters/app-source.ts'
+import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../../node/index.ts'
+import { createGateway, type GatewayOptions, USER } from '../../node/web/http/index.ts'
 import { sleep } from './trial.ts'
 
 class Room extends Actor {
@@ -30,28 +35,66 @@ class Room extends Actor {
   }
 }
 
+class Note extends Actor {
+  static readonly indexes = {
+    words: index(({ text }: Note['state'], name) =>
+      text.split(' ').map((word) => ({ key: [name, word], value: text })),
+    ),
+  }
+  override state = { text: '' }
+  write(text: string): void {
+    this.state.text = text
+  }
+}
+
 const text = z.string().max(2000)
 
-export const gateway = defineGateway({
-  user({ headers }) {
-    const id = headers.get('authorization')?.slice('Bearer '.length)
-    return id ? { id } : undefined
+const app = await new AppSource(
+  fileURLToPath(new URL('../../examples/tracker/mesh.ts', import.meta.url)),
+).load()
+const ofTracker = app.gateway as GatewayOptions
+
+/** Outside of a browser, a WebSocket has no cookies. So the token stands for one. */
+const gateway: GatewayOptions = {
+  ...ofTracker,
+  user({ url, headers }, node) {
+    const cookie = headers.get('authorization')?.slice('Bearer '.length) ?? ''
+    if (cookie.startsWith('visitor=')) return { id: cookie, budgetGroup: 'visitors' }
+    return ofTracker.user(new Request(url, { headers: { cookie } }), node)
   },
   actors: (expose) => ({
+    ...ofTracker.actors(expose),
     Room: expose(Room, {
       allow: (_, { name }) => name !== 'private',
       methods: { say: [USER, text], mark: [text, text], last: [z.int().min(1).max(200)], search: [text] },
     }),
+    Note: expose(Note, {
+      allow: ({ id }, { name }) => name.startsWith(id),
+      methods: { write: [z.string().max(5000)] },
+    }),
   }),
   onError: () => {},
-})
+}
+
+export interface Account {
+  readonly id: string
+  readonly cookie: string
+}
 
 let node: MeshNode
 const losses: string[] = []
 let peakBytes = 0
+let sampled = process.cpuUsage()
 
 export async function start(options: Omit<NodeOptions, 'actors'>): Promise<void> {
-  node = await createNode({ keep: true, ...options, actors: { Room } })
+  process.env['WEBHOOKS_ALLOW_PRIVATE'] = '1'
+  node = await createNode({
+    keep: true,
+    logger: pino({ level: 'error' }), // Each failed webhook is a warning.
+    ...options,
+    services: app.services!,
+    actors: { ...app.actors, Room, Note },
+  })
   node.on('peer:lost', ({ name }) => losses.push(`${options.name} lost ${name}`))
   node.on('fenced', () => losses.push(`${options.name} was fenced`))
   setInterval(() => {
@@ -60,6 +103,14 @@ export async function start(options: Omit<NodeOptions, 'actors'>): Promise<void>
 }
 
 export const invite = (): Promise<string> => node.invite()
+
+/** Without a password, whose hash would take most of the trial's time. */
+export async function signUp(): Promise<Account> {
+  const [id, token] = [randomUUID(), randomBytes(32).toString('base64url')]
+  await node.call('User', id, 'register', [`${id}@example.com`, ''])
+  await node.call('User', id, 'startSession', [hash('sha256', token)])
+  return { id, cookie: `session=${id}.${token}` }
+}
 
 /** Resolves with the gateway's URL. The attacker begins with a full room and a full budget. */
 export async function serve(): Promise<string> {
@@ -71,11 +122,13 @@ export async function serve(): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}/mesh`
 }
 
-/** The peak is that since the last sample. `liveMb`: objects and buffers after a garbage collection. */
-export function sample(): { peakMb: number; liveMb: number; losses: readonly string[] } {
+/** The peak and the processor time are those since the last sample. `liveMb`: objects and buffers after a garbage collection. */
+export function sample(): { peakMb: number; liveMb: number; cpuMs: number; losses: readonly string[] } {
   const peakMb = peakBytes / 2 ** 20
   peakBytes = 0
+  const { user, system } = process.cpuUsage(sampled)
   globalThis.gc!()
+  sampled = process.cpuUsage()
   const { heapUsed, external } = process.memoryUsage()
-  return { peakMb, liveMb: (heapUsed + external) / 2 ** 20, losses }
+  return { peakMb, liveMb: (heapUsed + external) / 2 ** 20, cpuMs: (user + system) / 1000, losses }
 }

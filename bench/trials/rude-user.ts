@@ -1,5 +1,5 @@
-// One user attacks a gateway with default options, while 200 others chat through it. Their 99th percentile may double,
-// no peer may grow by 100 MiB, and none may be lost.
+// Somebody attacks the tracker's gateway, which has default options, while 200 others work through it. None of their calls
+// may fail, and no peer may be lost. With `--actors 1` there is one other user, so the processor time is the attacker's.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,18 +7,19 @@ import { join } from 'node:path'
 import { createClient } from '../../node/web/client/index.ts'
 import { quantile } from '../harness/statistics.ts'
 import { Worker } from '../harness/worker.ts'
+import type { Account } from './rude-user-peer.ts'
 import { type Outcome, round, sleep, type Trial } from './trial.ts'
 
 type Peer = typeof import('./rude-user-peer.ts')
 type Attacker = typeof import('./rude-user-attacks.ts')
 
-const USERS = 200
-const ROOMS = 20
-/** The mean time between two messages of a user. */
-const PAUSE_MS = 2000
+/** The mean time between two changes by a user. */
+const PAUSE_MS = 5000
 /** Until the code is compiled, and the heaps have their size. */
 const WARM_UP_MS = 30_000
-const MOST_GROWTH_MB = 100
+const MEMORY_MB = 512
+/** In multiples of the calm 99th percentile, and of the memory budget. */
+const MOST = { p99: 2.5, memory: 1.25 }
 
 export async function rudeUser(trial: Trial): Promise<Outcome> {
   const directory = mkdtempSync(join(tmpdir(), 'mesh-rude-user-'))
@@ -34,26 +35,30 @@ export async function rudeUser(trial: Trial): Promise<Outcome> {
     await peers[n]!.run('start', {
       name: `peer-${n}`,
       dataDir: join(directory, `${n}`),
+      memoryBytes: MEMORY_MB * 2 ** 20,
       ...(invite && { invite }),
     })
   }
   const url = await peers[0]!.run('serve')
-  const chat = chatAt(url, trial)
+  const signUp = () => peers[0]!.run('signUp')
+  const accounts = { floods: await signUp(), rows: await signUp(), workflows: await signUp() }
+  const work = await usersAt(url, await Promise.all(Array.from({ length: trial.actors }, signUp)), trial)
   const phase = async (name: string, forMs: number) => {
-    const latency = await chat(forMs)
+    const latency = await work(forMs)
     trial.say(`${name}: ${JSON.stringify(latency)}`)
     return { latency, samples: await Promise.all(peers.map((peer) => peer.run('sample'))) }
   }
   await phase('warm-up', WARM_UP_MS)
   const calm = await phase('calm', trial.minutes * 60_000)
-  await attacker.run('attack', { url, only: trial.only })
+  await attacker.run('attack', { url, accounts, only: trial.only })
   const attacked = await phase('attacked', trial.minutes * 60_000)
-  const grownMb = attacked.samples.map(({ peakMb }, n) => round(peakMb - calm.samples[n]!.peakMb))
+  const peakMb = attacked.samples.map((sample) => round(sample.peakMb))
   const losses = attacked.samples.flatMap((sample) => sample.losses)
   const failures = [
-    attacked.latency.p99Ms > 2 * calm.latency.p99Ms && 'the 99th percentile has more than doubled',
+    attacked.latency.p99Ms > MOST.p99 * calm.latency.p99Ms &&
+      `the 99th percentile is over ${MOST.p99} times the calm one`,
     attacked.latency.failed > 0 && 'calls of other users have failed',
-    Math.max(...grownMb) >= MOST_GROWTH_MB && `a peer has grown by ${MOST_GROWTH_MB} MiB`,
+    Math.max(...peakMb) > MOST.memory * MEMORY_MB && 'a peer is far over its memory budget',
     losses.length > 0 && 'peers were lost',
   ].filter((failure) => failure !== false)
   return {
@@ -61,35 +66,57 @@ export async function rudeUser(trial: Trial): Promise<Outcome> {
     failures,
     calm: calm.latency,
     attacked: attacked.latency,
-    grownMb,
+    peakMb,
+    cpuMsPerSecond: [calm, attacked].map(({ samples }) =>
+      round(samples.reduce((sum, { cpuMs }) => sum + cpuMs, 0) / trial.minutes / 60),
+    ),
     liveGrownMb: attacked.samples.map(({ liveMb }, n) => round(liveMb - calm.samples[n]!.liveMb)),
     losses,
     ...(await attacker.run('answers')),
   }
 }
 
-/** Each user watches a room. Nobody waits for an answer before the next message, so a stall counts for all that it delays. */
-function chatAt(url: string, trial: Trial) {
-  const rooms = Array.from({ length: USERS }, (_, n) => {
-    const client = createClient<Peer['gateway']>({ url, token: `user-${n}` })
-    trial.teardown(async () => client.close())
-    const room = client.actor('Room', `room-${n % ROOMS}`)
-    room.watch.last(20).subscribe(() => {})
-    return room.with({ timeoutMs: 10_000 })
-  })
+/** The tracker is a project of its own, so its types are not known here. */
+interface TrackerClient {
+  actor(
+    type: string,
+    name: string,
+  ): { with(options: object): Record<'open' | 'addNote' | 'setStatus', (...args: string[]) => Promise<void>> }
+  list(name: string, status: string): { watch(options: object): { subscribe(listener: () => void): void } }
+  close(): void
+}
+
+/** Each user watches a list. Nobody waits for an answer before the next change, so a stall counts for all that it delays. */
+async function usersAt(url: string, accounts: readonly Account[], trial: Trial) {
+  const tickets = await Promise.all(
+    accounts.map(async ({ id, cookie }) => {
+      const client = createClient({ url, token: cookie }) as unknown as TrackerClient
+      trial.teardown(async () => client.close())
+      const ticket = client.actor('Ticket', `${id}_first`).with({ timeoutMs: 10_000 })
+      await ticket.open('Buy milk', 'normal')
+      client
+        .list('tickets', 'open')
+        .watch({ limit: 10 })
+        .subscribe(() => {})
+      return ticket
+    }),
+  )
   return async (forMs: number) => {
     const times: number[] = []
     const slowest = Array<number>(Math.ceil(forMs / 1000)).fill(0)
-    const say = async (room: (typeof rooms)[number]): Promise<void> => {
+    const change = async (ticket: (typeof tickets)[number]): Promise<void> => {
       const atMs = Math.random() * forMs
       const second = Math.floor(atMs / 1000)
       await sleep(atMs)
       const since = performance.now()
-      await room.say(`a message at ${since}`)
+      const dice = Math.random()
+      await (dice < 0.7
+        ? ticket.addNote(`a note at ${since}`)
+        : ticket.setStatus(dice < 0.85 ? 'open' : 'closed'))
       times.push(performance.now() - since)
       slowest[second] = Math.max(slowest[second]!, round(times.at(-1)!))
     }
-    const calls = rooms.flatMap((room) => Array.from({ length: forMs / PAUSE_MS }, () => say(room)))
+    const calls = tickets.flatMap((ticket) => Array.from({ length: forMs / PAUSE_MS }, () => change(ticket)))
     await Promise.allSettled(calls)
     trial.say(`the slowest call of each second, in ms: ${slowest.join(' ')}`)
     times.sort((a, b) => a - b)
