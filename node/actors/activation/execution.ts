@@ -113,6 +113,11 @@ function chargeRun(
   })?.catch(() => {}) // The executor was lost.
 }
 
+function withoutResult(ran: Outcome | Promise<Outcome>): Outcome | Promise<Outcome> {
+  if (ran instanceof Promise) return ran.then(withoutResult)
+  return 'result' in ran ? { ...ran, result: NOTHING } : ran
+}
+
 const failureOf = (outcome: Outcome): Failure | undefined => ('error' in outcome ? outcome.error : undefined)
 
 export interface ExecutionInit extends HookParts {
@@ -198,8 +203,8 @@ export class Execution {
 
   /** [large-answers-are-bounded]. Work that has begun, or that no caller would repeat, always runs. */
   lacksRoomFor(job: Job): boolean {
-    const { method, id, system, transaction } = job.frame
-    if (!this.#largeMethods?.has(method)) return false
+    const { method, id, system, transaction, dropsResult } = job.frame
+    if (dropsResult || !this.#largeMethods?.has(method)) return false
     if (system || transaction || !hasCaller(job) || isSend(id) || this.#hasEntered(job)) return false
     const { log, info, jobs, services } = this.#init
     if (isForRuntime(info.name)) return false
@@ -572,7 +577,8 @@ export class Execution {
     job.runsSince = since
     const run = (): Outcome | Promise<Outcome> => {
       mark()
-      const returned = executor.run({ kind, method, args, base, scope })
+      const ran = executor.run({ kind, method, args, base, scope })
+      const returned = job.frame.dropsResult ? withoutResult(ran) : ran
       mark(actor, method)
       const ranMs = services.clock.now() - since
       job.costMs = Math.floor(ranMs)

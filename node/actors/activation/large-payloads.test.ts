@@ -33,7 +33,10 @@ function opened(watch: Watch<unknown>): Watch<unknown> {
 type State = { text: string; count: number; tags: string[] }
 
 class Doc extends Actor<State> {
-  static readonly options = { readOnly: ['read', 'total'], transactions: ['fillAll'] } as const
+  static readonly options = {
+    readOnly: ['read', 'total'],
+    transactions: ['fillAll', 'addAtomically'],
+  } as const
   static readonly indexes = {
     tag: unique((s: State) => s.tags.map((key) => ({ key }))),
     line: index((s: State) => times(10, (key) => ({ key, value: s.text.slice(0, 10_000) }))),
@@ -48,6 +51,10 @@ class Doc extends Actor<State> {
   add(by: number): string {
     this.state.count += by
     return TEXT
+  }
+  async addAtomically(by: number): Promise<string> {
+    await this.context.actor(Doc, '1').fill(this.state.count)
+    return this.add(by)
   }
   read(_variant = 0): string {
     return this.state.text
@@ -89,6 +96,17 @@ test.each([1, 0])(
         'ok',
       ])
     expect(await mesh.await(runtime.queries.states(Doc, ['0']))).toMatchObject([{ count: 6 * by }])
+  },
+)
+
+test.each(['add', 'addAtomically'] as const)(
+  'the sends of the app to %s all run at once, because their results are not kept',
+  async (method) => {
+    const { mesh, runtime, doc, outcomes } = await stage({ pendingBytes: 12 * LARGE })
+    const sends = () => times(20, (n) => doc(0).send[method](n % 2))
+    const calls = [...sends(), ...times(4, () => doc(0)[method](100)), ...sends(), doc(0).fill(2)]
+    expect(await outcomes(calls)).toEqual([...firstOf(23, 24), ...firstOf(21, 21)])
+    expect(await mesh.await(runtime.queries.states(Doc, ['0']))).toMatchObject([{ count: 320 }])
   },
 )
 

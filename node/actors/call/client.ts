@@ -308,7 +308,7 @@ export class Client {
       throw about(target.key, error)
     }
     if (this.#isFull(prepared)) throw about(target.key, await this.#refuse())
-    const call = { trace: tracing.tracer?.later(), ...prepared }
+    const call = { trace: tracing.tracer?.later(), ...prepared, dropsResult: true as const }
     this.#start(undefined, call, ended, (error, sent) => {
       if (call.forwarded && this.#services.closed() && goesToNextHolder(call.retries, error)) return
       this.#services.sendFailed(

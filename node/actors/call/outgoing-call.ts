@@ -98,6 +98,7 @@ export interface OutgoingCallInit extends Outgoing {
   readonly failures?: number | undefined
   readonly owner?: string
   readonly mustExist?: true | undefined
+  readonly dropsResult?: true
   readonly onCost?: (ms: number) => void
   /** For its seed, if the app makes it. */
   readonly payer?: string
@@ -485,6 +486,7 @@ export class OutgoingCall implements Waiting, Listener {
       ...(key && { key }),
       ...(this.#init.owner && { owner: this.#init.owner }),
       ...(this.#init.mustExist && { mustExist: true }),
+      ...(this.#init.dropsResult && { dropsResult: true }),
       ...(this.#init.isLastSend && { isLastSend: true }),
       ...(this.#init.ofStep && { ofStep: true }),
       ...(this.#init.retryOf && { retryOf: this.#init.retryOf }),

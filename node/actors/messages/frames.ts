@@ -48,6 +48,8 @@ export interface CallFrame {
   readonly owner?: string | undefined
   /** It neither creates its actor, nor goes to a stand-in. */
   readonly mustExist?: true | undefined
+  /** A send of the app. Nobody reads its result, so the host neither keeps nor returns that. */
+  readonly dropsResult?: true | undefined
   readonly method: string
   readonly args: Uint8Array
   /** The method is a system call (system-calls.ts), which no app can name. */
@@ -205,6 +207,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     ofStep: yes,
     owner: optional(text(64)),
     mustExist: yes,
+    dropsResult: yes,
     resumes: optional(id),
     retryOf: optional(firstSend),
     failures: optional(count),

@@ -34,6 +34,7 @@ export function pack(body: unknown): Uint8Array | undefined {
       Math.ceil(leftMs),
       frame.asOf ?? 0,
       seed.at,
+      frame.dropsResult ? 1 : 0,
     ]
     if (key !== undefined) {
       if ((lost ?? after) !== undefined) return undefined
@@ -105,6 +106,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const leftMs = reader.count()
   const asOf = reader.count()
   const seed = { id: seedId, at: reader.count(), ...paidBy(payer || undefined) }
+  const dropsResult = reader.count() === 1
   const lost = bytes[0] === CALL_AGAIN ? reader.count() : undefined
   const after = bytes[0] === CALL_AFTER ? reader.count() : undefined
   const key = hashes && {
@@ -129,6 +131,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
     leftMs,
     seed,
     ...(asOf > 0 && { asOf }),
+    ...(dropsResult && { dropsResult }),
   }
   if (key !== undefined) return { ...call, key }
   if (after !== undefined) return { ...call, after }
