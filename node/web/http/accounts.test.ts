@@ -1,6 +1,6 @@
 // The tree of budgets: the peer's memory, its gateways, their groups and their users.
 
-import { beforeEach, describe, expect, it, vi } from 'vitest'
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { CLIENT_BYTES } from '../../limits/memory-budget.ts'
 import { Accounts, accountOf, digestOf } from './accounts.ts'
 import { type GatewayOptions, settingsOf } from './options.ts'
@@ -73,6 +73,12 @@ describe('budgets', () => {
     expect(() => seats.take(undefined)).toThrow('full')
   })
 
+  it('[strangers-make-room], also if the memory is too small for `maxStrangers`', () => {
+    const { seats, enter } = gatewayOn(undefined, { limits: { maxStrangers: 5000 } })
+    for (const _ of range(2000)) seats.take('10.0.0.1').end = () => {}
+    expect(enter('ada')).toBe(true)
+  })
+
   it('new members bring a group no new rates, and one member cannot use them up', () => {
     const { budgetOf } = gatewayOn(undefined, { groupBudgets: { large: { callMsPerSecond: 1000 } } })
     for (const group of ['visitors', 'large'])
@@ -104,6 +110,22 @@ describe('budgets', () => {
     }
     expect(begun).toEqual([0, 1, 3])
   })
+
+  it.each([undefined, 'firm'])(
+    'a large answer gets its turn during a flood of them, in the group %s',
+    async (group) => {
+      const { budgetOf } = gatewayOn()
+      const begun: string[] = []
+      for (const user of [...range(200).map((n) => `eve ${n % 2}`), 'ada']) {
+        const budget = budgetOf(user, user === 'ada' ? group : undefined)
+        const begin = () => begun.push(user) && setTimeout(budget.reserve(8 * MIB), 7)
+        void budget.inTurn('answer', begin, { answerBytes: 8 * MIB })
+      }
+      await vi.advanceTimersByTimeAsync(1000)
+      expect(begun).toHaveLength(201)
+      expect(begun.indexOf('ada')).toBeLessThan(5)
+    },
+  )
 
   it('[costly-calls-go-singly]', async () => {
     const { accounts, budgetOf } = gatewayOn()
@@ -154,4 +176,40 @@ it('visitors share their group over all transports, and the app does not see the
   socket.call(0, 'say', 'hi')
   expect(await socket.next()).toMatchObject({ body: { status: 429 } })
   expect((await fetch(say('ada'))).status).toBe(200)
+})
+
+describe('with visitors who have no group', () => {
+  it('a watch can grow while their connections fill the memory', async () => {
+    const { gateway, request, signIn, lobby } = await served({ clientBytes: 8 * MIB })
+    const ada = await signIn()
+    vi.useFakeTimers({
+      toFake: ['setTimeout', 'clearTimeout'],
+      shouldAdvanceTime: true,
+      shouldClearNativeTimers: true,
+    })
+    onTestFinished(() => void vi.useRealTimers())
+    ada.watch(1, 'view')
+    await ada.next()
+    for (let n = 0; (await signIn(`visitor ${n}`)).first.kind === 'welcome'; n++);
+    for (const text of ['one', 'two']) {
+      await lobby.say({ id: 'bob' }, text)
+      expect(await ada.next()).toMatchObject({ kind: 'patch' })
+      await vi.advanceTimersByTimeAsync(1000) // The value is weighed again.
+    }
+    expect((await gateway.fetch(request('Room/lobby/view'))).status).toBe(200)
+  })
+
+  it('[slow-transfers-give-way]: their unfinished bodies keep nobody from calling', async () => {
+    const { gateway, request } = await served({ clientBytes: MIB, limits: { sendTimeoutMs: 600_000 } })
+    const statuses = []
+    for (const n of range(100)) {
+      const isRead = Promise.withResolvers<unknown>()
+      const body = new ReadableStream({ pull: isRead.resolve }, { highWaterMark: 0 })
+      const answer = gateway.fetch(request('Room/lobby/echo', body, { authorization: `Bearer ${n}` }))
+      statuses.push(answer.then(({ status }) => status))
+      await Promise.race([answer, isRead.promise])
+    }
+    expect((await gateway.fetch(request('Room/lobby/say', '["hi"]'))).status).toBe(200)
+    expect(await statuses[0]).toBe(429)
+  })
 })

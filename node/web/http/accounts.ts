@@ -41,7 +41,7 @@ export class Accounts {
     const bytes: number = Reflect.get(node, CLIENT_BYTES) ?? TEST_CLIENT_BYTES
     const ofNode = ofNodes.get(node) ?? {
       holdings: new Holdings({ bytes }, gatewayFull),
-      answers: { unreservedBytes: bytes * RESERVED_SHARE },
+      answers: { unreservedBytes: bytes * RESERVED_SHARE, waiting: new Set<Budget>() },
     }
     ofNodes.set(node, ofNode)
     const connections = settings.limits.maxConnections

@@ -46,8 +46,6 @@ const GROUP_MS_PER_CALL = { usual: 3, short: 50 } as const
 export const RESERVED_SHARE = 0.25
 /** A call may wait for a later one, which must get its turn. */
 const RESERVED_MS = 250
-/** How often a large answer looks whether other users have made room. */
-const LOOK_MS = 20
 /** Less than the time for a `hello`, which may be the next message. */
 const TURN_MS = 5000
 /** The peak rate in multiples of `callMsPerSecond`, and how many seconds of it may be spent at once, or be owed. The bursts of a group's members even out. */
@@ -210,11 +208,16 @@ interface Turn {
   readonly end: (refusal?: RequestRefused) => void
 }
 
+type Obstacle = Pick<Rate, 'waitMs' | 'refusal'>
+
+/** The large answers of other users. Their end wakes the first who waits. */
+const OTHERS: Obstacle = { waitMs: () => TURN_MS, refusal: gatewayFull }
+
 /** What all budgets of a gateway share. */
 export interface Commons {
   readonly holdings: Holdings
-  /** [answers-are-reserved]: what is left for large answers. Small ones never wait for other users. */
-  readonly answers: { unreservedBytes: number }
+  /** [answers-are-reserved]: what is left for large answers, and the groups and single users who wait for it, in order. */
+  readonly answers: { unreservedBytes: number; readonly waiting: Set<Budget> }
 }
 
 export class Budget {
@@ -336,6 +339,20 @@ export class Budget {
     if (sign < 0 && this.#turns.size > 0) queueMicrotask(this.#advance)
     if (this.group !== undefined) this.group.#countReservation(bytes, sign)
     else if (bytes > ANSWER_BYTES.least) this.#answers.unreservedBytes -= sign * bytes
+    if (sign < 0) this.#wakeFirstWaiting()
+  }
+
+  #wakeFirstWaiting(): void {
+    const { waiting, unreservedBytes } = this.#answers
+    if (waiting.size > 0 && unreservedBytes > 0) queueMicrotask(waiting.values().next().value!.#advance)
+  }
+
+  /** Without an order, the user who has just made room would always be the first to take it. */
+  #waitsForOthers({ needs, expected }: Turn): boolean {
+    if (this.group !== undefined || needs === 'request' || needs === 'time') return false
+    if (answerBytesOf(expected) <= ANSWER_BYTES.least) return false
+    const [first = this] = this.#answers.waiting
+    return first !== this || this.#answers.unreservedBytes <= 0
   }
 
   /** Runs `work` after all that came before, once there is no debt. Rejects with RequestRefused if that takes seconds. */
@@ -370,8 +387,10 @@ export class Budget {
   readonly #advance = (): void => {
     for (let turn = this.#turns.first; turn !== undefined && !this.#isAtGroup; turn = this.#turns.first) {
       clearTimeout(this.#timer)
-      const obstacle = this.#obstacleOf(turn)
+      const obstacle = this.#obstacleOf(turn) ?? (this.#waitsForOthers(turn) ? OTHERS : undefined)
       const leftMs = turn.until - performance.now()
+      if (obstacle === OTHERS && leftMs > 0) this.#answers.waiting.add(this)
+      else if (this.#answers.waiting.delete(this)) this.#wakeFirstWaiting()
       const waitMs = obstacle?.waitMs(1) ?? this.callMs.pauseMs
       if (leftMs > 0 && (obstacle !== undefined || waitMs > 0)) {
         this.#timer = setTimeout(this.#advance, Math.min(waitMs, leftMs))
@@ -394,13 +413,11 @@ export class Budget {
     group.#queue({ ...turn, end })
   }
 
-  #obstacleOf({ needs, expected }: Turn): Pick<Rate, 'waitMs' | 'refusal'> | undefined {
+  #obstacleOf({ needs, expected }: Turn): Obstacle | undefined {
     const deepest = this.#deepest
     if (deepest.waitMs() > 0) return deepest
     if (needs === 'request' && this.requests.waitMs(1) > 0) return this.requests
     if (needs === 'request' || needs === 'time') return undefined
-    if (answerBytesOf(expected) > ANSWER_BYTES.least && this.#answers.unreservedBytes <= 0)
-      return { waitMs: () => LOOK_MS, refusal: gatewayFull }
     if (this.#reservations === 0) return undefined
     // Who is short of time gets one answer after the other. Many at once would stall their host, and then be paid off.
     const isCostly = expected !== undefined && expected.isCostly !== false

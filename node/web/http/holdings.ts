@@ -11,25 +11,30 @@
 //
 // - [largest-gives-way] Where the tree is full, a branch grows only at the expense of a clearly larger sibling.
 // - [calls-keep-headroom] Connections and watches never fill a limit, and the last part is for users who hold little.
+// - [slow-transfers-give-way] Many cookies can fill even that part, with bodies that never end and answers that nobody
+//   reads. Then the oldest of those is dropped. An honest one is over before it becomes the oldest.
 
 import { RequestRefused } from './problems.ts'
 
 type Measure = 'bytes' | 'connections'
 type Amounts = Record<Measure, number>
 
-/** What memory is wanted for. What is under way is dropped last, because its work is done. */
-export type Purpose = 'watch' | 'connection' | 'request' | 'underWay'
+/** What memory is wanted for. `growth`: of a running watch. What is under way is dropped last, because its work is done. */
+export type Purpose = 'watch' | 'growth' | 'connection' | 'request' | 'underWay'
 
 /** Bytes that count until they are set to 0. */
 export type Holding = (bytes: number) => void
 
 /** Up to which share of a limit each goes on. A user's own limit is only about fairness, so it may be exceeded for a moment. */
 const SHARES: Readonly<Record<'own' | 'shared', Record<Purpose, number>>> = {
-  own: { watch: 0.75, connection: 1, request: 1, underWay: 2 },
-  shared: { watch: 0.7, connection: 0.7, request: 0.8, underWay: 0.9 },
+  own: { watch: 0.75, growth: 0.75, connection: 1, request: 1, underWay: 2 },
+  shared: { watch: 0.7, growth: 0.8, connection: 0.7, request: 0.8, underWay: 0.9 },
 }
 /** About one page. A smaller difference between two branches is no reason to end a connection. */
 const LITTLE: Readonly<Amounts> = { bytes: 512 * 1024, connections: 1 }
+
+const roomNeeded = (): RequestRefused =>
+  new RequestRefused('TOO_MANY_REQUESTS', 'The gateway needs this room for users who hold less.')
 
 export class Holdings {
   /** The oldest comes first. */
@@ -42,6 +47,8 @@ export class Holdings {
   #large: Set<Holdings> | undefined
   /** For a group, whose members may all be small: those that hold anything, the oldest first. */
   #active: Set<Holdings> | undefined
+  /** Those of all users below it, the oldest first. */
+  #transfers: Set<(why: RequestRefused) => void> | undefined
 
   constructor(limits: Partial<Amounts>, refusal: () => RequestRefused, parent?: Holdings) {
     this.#limits = { bytes: Infinity, connections: Infinity, ...limits }
@@ -64,10 +71,23 @@ export class Holdings {
     return holding
   }
 
-  /** `end` drops a connection, or a body that is on its way. Returns the function to call when that has ended anyway. */
+  /** `end` drops a connection. Returns the function to call when that has ended anyway. */
   onEviction(end: (why: RequestRefused) => void): () => void {
     this.#evictions.add(end)
     return () => this.#evictions.delete(end)
+  }
+
+  /** The same for a body or an answer that is on its way. `end` must free its bytes at once. */
+  onTransferEviction(end: (why: RequestRefused) => void): () => void {
+    const lists = [this.#evictions]
+    for (let above = this.#parent; above !== undefined; above = above.#parent) {
+      above.#transfers ??= new Set()
+      lists.push(above.#transfers)
+    }
+    for (const list of lists) list.add(end)
+    return () => {
+      for (const list of lists) list.delete(end)
+    }
   }
 
   /** Throws RequestRefused unless this user may hold more. It may end a connection of another. */
@@ -80,6 +100,7 @@ export class Holdings {
       const filled = bytes / above.#limits.bytes
       if (filled > SHARES.shared[purpose]) {
         const mayGrow = this.#displace(above, 'bytes') || isSmallCall // [calls-keep-headroom]
+        if (isSmallCall) above.#dropTransfers()
         if (!mayGrow || above.#held.bytes > above.#limits.bytes) throw above.#refusal()
       } else if (
         purpose === 'connection' &&
@@ -87,6 +108,14 @@ export class Holdings {
         !this.#displace(above, 'connections')
       )
         throw above.#refusal()
+    }
+  }
+
+  /** [slow-transfers-give-way] */
+  #dropTransfers(): void {
+    for (const end of this.#transfers ?? []) {
+      if (this.#held.bytes <= this.#limits.bytes) return
+      end(roomNeeded())
     }
   }
 
@@ -125,7 +154,7 @@ export class Holdings {
         this.#evictChild(measure, 0) || this.#active?.values().some((child) => child.#evict(measure)) === true
       )
     this.#evictions.delete(oldest)
-    oldest(new RequestRefused('TOO_MANY_REQUESTS', 'The gateway needs this room for users who hold less.'))
+    oldest(roomNeeded())
     return true
   }
 }

@@ -50,12 +50,12 @@ export function meter(
     held = budget.watchMs.time(() => weightOf(newest))
     holding(held)
     if (before === undefined) onFirst(held)
-    if (held > (before ?? 0)) orEnd(() => budget.checkRoom('watch'))
+    if (held > (before ?? 0)) orEnd(() => budget.checkRoom(before === undefined ? 'watch' : 'growth'))
   }
   watch.relay((ms, inputBytes) => {
     if (inputBytes !== undefined && !hasEnded) {
       forInputs(INPUT_COPIES * inputBytes)
-      if (inputBytes > heldForInputs) orEnd(() => budget.checkRoom('watch'))
+      if (inputBytes > heldForInputs) orEnd(() => budget.checkRoom(held === undefined ? 'watch' : 'growth'))
       heldForInputs = inputBytes
     }
     if (ms === 0) return

@@ -25,7 +25,7 @@ import {
   STREAM_HEADER,
   STREAM_PATH,
 } from './protocol.ts'
-import type { Seat } from './seats.ts'
+import type { Seat, Seats } from './seats.ts'
 import { Streams } from './streams.ts'
 import { Visit } from './visit.ts'
 
@@ -109,7 +109,7 @@ async function serve(
   const keys = keysOf(headers)
   const encoding = encodingOf(request)
   const admitted = await guard.admit({ login, budget, wish, encoding, visit }, async () => {
-    const body = isGet ? url.searchParams.get('args') : await bodyOf(headers, read, limits, seat)
+    const body = isGet ? url.searchParams.get('args') : await bodyOf(headers, read, limits, guard.seats, seat)
     return body || encodeValue([], encoding)
   })
   if (wish.kind === 'call') {
@@ -141,14 +141,14 @@ async function serveStream(guard: Guard, request: Request, read: ReadBody, seat:
   if (address !== null) {
     const { user, account } = await guard.identify(request)
     const budget = guard.seats.assign(seat, account, 'request')
-    const batch = await bodyOf(headers, read, limits, seat)
+    const batch = await bodyOf(headers, read, limits, guard.seats, seat)
     // Hundreds of requests can be admitted before the first of their bodies is paid.
     const holding = budget.hold(batch.length)
     await budget.inTurn('time', () => streams.forward(address, user.id, batch)).finally(() => holding(0))
     return { status: 204, headers: {}, body: null }
   }
   guard.seats.awaitHello(seat)
-  const hello = await bodyOf(headers, read, { ...limits, maxMessageBytes: MAX_LINE }, seat)
+  const hello = await bodyOf(headers, read, { ...limits, maxMessageBytes: MAX_LINE }, guard.seats, seat)
   guard.seats.checkOpen()
   const socket = streams.open((): string | undefined => connection.userId)
   const connection = new ClientConnection(
@@ -182,7 +182,13 @@ function keysOf(headers: Headers): Keys {
   )
 }
 
-async function bodyOf(headers: Headers, read: ReadBody, limits: GatewayLimits, seat: Seat): Promise<string> {
+async function bodyOf(
+  headers: Headers,
+  read: ReadBody,
+  limits: GatewayLimits,
+  seats: Seats,
+  seat: Seat,
+): Promise<string> {
   const { maxMessageBytes, sendTimeoutMs } = limits
   if (Number(headers.get('content-length')) > maxMessageBytes) throw tooLarge(maxMessageBytes)
   const chunks: Uint8Array[] = []
@@ -194,7 +200,17 @@ async function bodyOf(headers: Headers, read: ReadBody, limits: GatewayLimits, s
   const late = (): void => reject(new RequestRefused('TOO_SLOW', `Send the body within ${sendTimeoutMs} ms.`))
   const timer = setTimeout(late, sendTimeoutMs)
   if (budget === undefined) seat.end = reject // [strangers-make-room]
-  const stopEviction = budget?.holdings.onEviction(reject)
+  const stopEviction = budget?.holdings.onTransferEviction((why) => {
+    stop()
+    seats.free(seat)
+    reject(why)
+  })
+  const stop = (): void => {
+    isOver = true
+    clearTimeout(timer)
+    holding?.(0)
+    stopEviction?.()
+  }
   read((chunk) => {
     if (isOver) return false
     const cost = chunk.length + BYTES_OF.chunk
@@ -217,11 +233,8 @@ async function bodyOf(headers: Headers, read: ReadBody, limits: GatewayLimits, s
     await promise
     return decodeText(Buffer.concat(chunks))
   } finally {
-    isOver = true
+    stop()
     chunks.length = 0
-    clearTimeout(timer)
-    holding?.(0)
-    stopEviction?.()
   }
 }
 
@@ -245,7 +258,7 @@ function inPieces(bytes: Uint8Array, guard: Guard, seat: Seat, budget: Budget): 
           stream.error(why)
         }
         stalled = setTimeout(drop, guard.settings.limits.readTimeoutMs).unref()
-        stopEviction = budget.holdings.onEviction(drop)
+        stopEviction = budget.holdings.onTransferEviction(drop)
       },
       pull(stream) {
         stalled.refresh()

@@ -59,6 +59,10 @@ export class Seats {
     this.#refusals.content = PROMPT_REFUSALS_PER_SECOND
   }
 
+  get #mostUnidentified(): number {
+    return (this.#accounts.clientBytes * UNIDENTIFIED_SHARE) / BYTES_OF.request
+  }
+
   /** For a connection that would last. */
   checkOpen(): void {
     if (this.#phase !== 'open') throw closed()
@@ -71,8 +75,7 @@ export class Seats {
     const network = address && networkOf(address)
     if (network) this.#makeRoom(network)
     const unidentified = this.#taken.size - this.#ofUsers.size
-    if (unidentified * BYTES_OF.request >= this.#accounts.clientBytes * UNIDENTIFIED_SHARE)
-      throw gatewayFull()
+    if (unidentified >= this.#mostUnidentified) throw gatewayFull()
     this.#taken.add(seat)
     if (network) this.#joinPool(seat, network)
     return seat
@@ -144,7 +147,9 @@ export class Seats {
 
   /** [strangers-make-room]. A request cannot be ended: it only waits for the app's `user`. */
   #makeRoom(network: string): void {
-    if (this.#strangers.size < this.#settings.limits.maxStrangers) return
+    // Silent connections must not reach the limit at which the newest is refused.
+    if (this.#strangers.size < Math.min(this.#settings.limits.maxStrangers, this.#mostUnidentified / 2))
+      return
     const most = this.#ofNetworks.values().reduce((most, seats) => (seats.size > most.size ? seats : most))
     const oldest = most.values().find(({ end }) => end !== undefined)
     if (oldest !== undefined) {

@@ -8,6 +8,7 @@ import { type ClientOptions, WebSocket } from 'ws'
 import { z } from 'zod'
 import { createTestMesh } from '../../../../testnet/in-process/index.ts'
 import { Actor, PublicError } from '../../../index.ts'
+import { CLIENT_BYTES } from '../../../limits/memory-budget.ts'
 import { type Access, createGateway, type GatewayOptions, type GatewayUser, USER } from '../index.ts'
 import {
   type ClientMessage,
@@ -55,6 +56,7 @@ export const LOBBY = { type: 'Room', name: 'lobby' }
 
 type Options = Partial<Omit<GatewayOptions, 'actors' | 'lists' | 'user'>> & {
   readonly peers?: number
+  readonly clientBytes?: number
   /** What `user` makes of a token. */
   readonly login?: (id: string) => GatewayUser | undefined | Promise<GatewayUser | undefined>
   readonly allow?: (user: GatewayUser, access: Access) => boolean | Promise<boolean>
@@ -65,9 +67,11 @@ export async function served({
   allow = ({ id }, { name }) => [id, 'lobby'].includes(name),
   login = (id) => ({ id }),
   peers = 1,
+  clientBytes,
   ...more
 }: Options = {}) {
   const mesh = await createTestMesh({ actors: { Room }, peers })
+  Reflect.set(mesh.node, CLIENT_BYTES, clientBytes)
   const errors: unknown[] = []
   const gateway = createGateway(mesh.node, {
     user: ({ headers }) => {
