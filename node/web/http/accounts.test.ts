@@ -141,14 +141,18 @@ describe('budgets', () => {
     expect([await burst('a'), await burst('b')]).toEqual([1, 5])
     accounts.charge(new Map([[method + accountOf('eve', undefined), 500]]), new Map([[method, expected]]))
     expect(await burst('c')).toBe(1)
+    vi.advanceTimersByTime(600_000)
+    expect(await burst('d')).toBe(5)
   })
 
   it('[debt-stops-its-method], also for a group whose user has long left', () => {
     const { accounts, budgetOf } = gatewayOn()
     const [dear, cheap] = [digestOf('import'), digestOf('rename')]
-    const charge = (method: string, ms: number) =>
-      accounts.charge(new Map([[method + accountOf('eve', 'firm'), ms]]), new Map([[method, {}]]))
+    const charge = (method: string, ms: number, user = 'eve') =>
+      accounts.charge(new Map([[method + accountOf(user, 'firm'), ms]]), new Map([[method, {}]]))
     charge(dear, 3000)
+    budgetOf('ada', 'firm').checkWork(dear)
+    for (const user of ['bob', 'joe']) charge(dear, 3000, user)
     expect(() => budgetOf('ada', 'firm').checkWork(dear)).toThrow('Your group')
     for (const _ of range(120)) {
       charge(cheap, 5)

@@ -12,8 +12,8 @@ import { gatewayFull } from './problems.ts'
 const HASH_LENGTH = 11
 /** By default, a group has the rates of this many users, and this share of the memory for clients. */
 const GROUP = { users: 4, share: 0.5 } as const
-/** [costly-calls-go-singly]: a charge for so many seconds of a user's rate. */
-const COSTLY_SECONDS = 4
+/** [costly-calls-go-singly]: a charge for so many seconds of a user's rate, and how long it is remembered. */
+const COSTLY = { seconds: 4, forMs: 10 * 60_000 } as const
 /** For a test mesh, which must not depend on its machine. */
 const TEST_CLIENT_BYTES = 2 ** 30
 /** Unused budgets are dropped when there are this many, and whenever their number has doubled. */
@@ -64,7 +64,8 @@ export class Accounts {
       const method = payer.slice(0, HASH_LENGTH)
       const expected = methods.get(method)
       if (expected === undefined) continue
-      if (ms > COSTLY_SECONDS * this.#settings.budget.callMsPerSecond) expected.isCostly = true
+      if (ms > COSTLY.seconds * this.#settings.budget.callMsPerSecond)
+        expected.costlyUntil = performance.now() + COSTLY.forMs
       this.#budgetOf(payer.slice(HASH_LENGTH)).payForWork(method, ms)
     }
   }

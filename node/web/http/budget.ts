@@ -7,7 +7,7 @@
 // - [answers-are-reserved] A request waits until there is room for the largest answer that its method has given.
 //   Otherwise a few bytes could order gigabytes before the first of them is paid.
 // - [costly-calls-go-singly] For the same reason, a user's calls of a method go one at a time until the first has had time to be
-//   charged, and after one has caused seconds' worth of work.
+//   charged, and for a while after one has caused seconds' worth of work.
 // - [savings-are-paced] Saved-up time is spent with pauses. Otherwise a user within the budget could take the event loop
 //   for half a second in a row. This is the peak rate beside the committed one, as in RFC 2698. It refuses only in a
 //   group, whose queue could otherwise grow faster than the pauses end.
@@ -38,8 +38,9 @@ export const ANSWER_BYTES = { least: 256 * KIB, unknown: 512 * KIB } as const
 /**
  * [debt-stops-its-method], in seconds of `callMsPerSecond`: the savings that are kept for other calls, the debt that stops
  * a method, and the most that it can owe. An alarm that repeats for a year must not keep its method closed for the next.
+ * A group pays only for the first part of a member's debt, or one import would close the method for a whole tenant.
  */
-const DEBT_SECONDS = { kept: 4, tolerated: 4, most: 3600 } as const
+const DEBT_SECONDS = { kept: 4, tolerated: 4, shared: 40, most: 3600 } as const
 const REPAY_MS = 1000
 /** A group has one unanswered call for this much of its `callMsPerSecond`. Otherwise a thousand could begin before one is paid. */
 const GROUP_MS_PER_CALL = { usual: 3, short: 50 } as const
@@ -193,8 +194,8 @@ class PacedRate extends Rate {
 export interface Expected {
   /** The largest so far [answers-are-reserved]. */
   answerBytes?: number
-  /** Undefined until its first reservation has ended [costly-calls-go-singly]. */
-  isCostly?: boolean
+  /** As `performance.now()`. Undefined until its first reservation has ended [costly-calls-go-singly]. */
+  costlyUntil?: number
 }
 
 export const answerBytesOf = (expected?: Expected): number => expected?.answerBytes ?? ANSWER_BYTES.unknown
@@ -290,10 +291,10 @@ export class Budget {
 
   /** Pays for work that a call of that method has caused [debt-stops-its-method]. */
   payForWork(method: string, ms: number): void {
-    const most = DEBT_SECONDS.most * this.#limits.callMsPerSecond
-    this.#debts.set(method, Math.min(most, (this.#debts.get(method) ?? 0) + ms))
+    const [rate, before] = [this.#limits.callMsPerSecond, this.#debts.get(method) ?? 0]
+    this.#debts.set(method, Math.min(DEBT_SECONDS.most * rate, before + ms))
     this.#repay()
-    this.group?.payForWork(method, ms)
+    this.group?.payForWork(method, Math.min(ms, Math.max(0, DEBT_SECONDS.shared * rate - before)))
   }
 
   /** Throws RequestRefused while the work of that method is not paid off. */
@@ -324,7 +325,7 @@ export class Budget {
     let isReserved = true
     const release = (): void => {
       clearTimeout(timer)
-      if (expected !== undefined) expected.isCostly ??= false
+      if (expected !== undefined) expected.costlyUntil ??= 0
       if (isReserved) this.#countReservation(bytes, -1)
       isReserved = false
     }
@@ -420,7 +421,7 @@ export class Budget {
     if (needs === 'request' || needs === 'time') return undefined
     if (this.#reservations === 0) return undefined
     // Who is short of time gets one answer after the other. Many at once would stall their host, and then be paid off.
-    const isCostly = expected !== undefined && expected.isCostly !== false
+    const isCostly = expected !== undefined && performance.now() < (expected.costlyUntil ?? Infinity)
     const isShort =
       isCostly || this.callMs.isAtPeak || this.callMs.isLow || (needs === 'value' && this.watchMs.isLow)
     const { isGroup, heldBytes, callMsPerSecond } = this.#limits
