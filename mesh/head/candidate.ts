@@ -1,5 +1,17 @@
-// Taking over the registry: the replicas K(t) of the current log choose its one successor with single-decree Paxos
-// (docs/internals/protocol/registry.md). The states follow each other:
+// Taking over the registry. Only its head can write a registry log, so a new head needs a new log. The replicas of the
+// current log choose that one successor with single-decree Paxos (docs/internals/protocol/registry.md).
+//
+// A, B and C are the replicas of term 4. A was the head, and is dead. B has 20 blocks of its log, and C has 21. B campaigns:
+//
+//     sealing     B asks A and C to seal the log under its ballot. C does, and says "21 blocks". Now B's own vote makes a
+//                 majority, so it seals too. Even if A is alive, it can commit nothing more.
+//     reading     B fetches the last block from C, because A and C may have committed it. It replays the log into a table.
+//     writing     B writes that table at the start of a new log, and waits until most replicas of term 5 have it.
+//     accepting   B asks the replicas of term 4 to accept that log as the successor. Once B and C have, it is chosen.
+//
+// Sealing is the "prepare" of Paxos. Suppose that B dies just after C has accepted, and that A returns and campaigns with a
+// higher ballot. C's answer names B's log. A cannot tell whether that was chosen, so it *adopts* it: it writes nothing, and
+// proposes the same log.
 //
 //     idle → sealing → reading → writing → accepting → idle        (a nack or a time-out leads back to idle)
 //                  └────────── adopting ──────┘

@@ -1,4 +1,19 @@
-// Recovers one journal of a lost boot: seals it at its replicas, and repairs it until a majority has all of it.
+// Recovers one journal of a lost boot: seals it at its replicas, and repairs it until a majority has all of it. Only the
+// writer knew which blocks were acknowledged, so the head has to find an end that is sure to include them.
+//
+// A wrote a journal with the replicas A, B and C, and is lost. It had written 12 blocks. B has 11 of them, and C has 9.
+//
+//     the head sends           the answer      what follows
+//     `seal` to A, B and C     C: 9 blocks     nothing yet, because A and B may have acknowledged more
+//                              B: 11 blocks    every majority includes B or C, so the *goal* is 11
+//     `fill` to C, from B      C holds 11      a majority has all 11, so `end` is defined, and recovery.ts commits it
+//
+// Only A had the twelfth block, so it was never acknowledged, and after the seals it never will be. Its callers repeat their
+// calls at the next owner. The tenth and the eleventh may or may not have been acknowledged, and keeping them is right in both
+// cases. They are copied first, because the next owner builds on them, and they must then outlast the loss of B.
+//
+// If B is lost before that copy, the goal is given up, and the recovery waits for A or B (`#forgetLostTail`). It ends the
+// journal at 9 only if an operator accepts the loss.
 //
 // - [end-covers-acked] The journal's end is committed only once a majority has everything up to it, and it includes
 //   everything that was acknowledged. Half of the replicas will do if the others are missing: no record was acknowledged

@@ -1,6 +1,21 @@
 // The writer of one log: appends blocks, collects the replicas' acknowledgements, and asks the replicas to confirm that
 // it may still write.
 //
+// A writes a log with the replicas A, B and C, which all have 5 blocks. A replica always answers with its length:
+//
+//                                                                          A   B   C   committed
+//     A appends two blocks, and sends each without waiting for an answer   5   5   5   5
+//     A's own store acknowledges both                                      7   5   5   5
+//     B acknowledges the first                                             7   6   5   6
+//     C has missed the first, so it cannot take the second, and says "5"   7   6   5   6
+//     B acknowledges the second                                            7   7   5   7
+//     after `resendMs`, `tick` sends C both again, from A's store          7   7   7   7
+//
+// So a slow replica delays nobody. A commit also shows that A has not been replaced, because a recovery first seals the log
+// at so many replicas that no majority is left. A read appends nothing, so it needs another proof: `confirm` asks the
+// replicas in a numbered *round*, and waits for a majority. Reads that arrive during round 3 all share round 4, because the
+// answers to round 3 may have been given before they arrived.
+//
 // - [commit-by-majority] Committed = acknowledged by a majority of the replicas. The writer's own store counts only if
 //   it is a replica.
 // - [confirm-in-fresh-round] A confirmation counts only answers to its own round, which started after the request.

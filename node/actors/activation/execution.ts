@@ -1,6 +1,22 @@
 // Runs the calls of one live actor: gives each method its state, and its change to the log. live-actor.ts decides when a
 // call runs, output-gate.ts when its answer leaves.
 //
+// An account has a balance of 100, and its last record is number 7. Three plain calls are in its mailbox:
+//
+//     call            its way from `run`                      record               its answer waits until
+//     withdraw(30)    `#write`, `#hasWritten`, `#commit`      8: patch and result  record 8 is acknowledged
+//     withdraw(500)   `#write`, `#hasWritten`, `#threw`       none                 the same, and the replicas confirm this owner
+//     withdraw(0)     `#write`, `#hasWritten`                 none                 the same
+//
+// The second call does not wait for a disk. It runs at once, sees a balance of 70, and throws, which discards its draft of
+// the state. But its error gives that balance away, and a crash could still undo it. That is why the answers wait, and the
+// methods do not. The third call changes nothing, so its answer is only kept in memory, for a retry. With an idempotency key
+// it would get a record too: call/repeat-rules.ts says what each kind of call leaves behind.
+//
+// A read takes `#read`, and gets its state from the output gate. Between a method and its record, two things can still refuse
+// a change: the type's indexes (`#checked`), and a full disk (`#fits`). Most methods are synchronous, and should not pay for
+// a promise. So the functions here return `Later`, which is a promise only if there is something to wait for.
+//
 // - [first-success-creates] An actor exists from the record of its first call that returns. If that call throws, the
 //   provisional actor is deleted with all that `onActivate` did, and only the answer stays.
 

@@ -1,6 +1,21 @@
 // Calls with an idempotency key or a session (ADR 0038). A page sends `deposit(5)`, loses its gateway, and sends it again
 // through another one. These are two calls with two IDs, and only their key says that the second is a repeat.
 //
+//     through     call                 the account                                                  answer
+//     gateway A   deposit(5), key k    runs it. One record has the new balance, k and the result    105, lost with A
+//     gateway B   deposit(5), key k    finds k in its key table, and runs nothing                   105
+//     gateway B   deposit(9), key k    finds k, but with the digest of other arguments              KeyReusedError
+//     gateway B   deposit(5), key k    two days later: it has forgotten k, and runs the call        110
+//
+// The key is in the same record as the change, so the second line is the same if the account has failed over in between.
+// Its answer waits until that record is acknowledged. Had the first call thrown, k would be free for another try: an error
+// is kept under a key that is made from the call's ID (`errorKeyOf`), where only a retry of that very call finds it.
+//
+// Each key takes room for a day. A *session* is cheaper: its client numbers its calls, and says below which number it has
+// all answers. The actor forgets those results, and answers a late repeat of one with CallExpiredError.
+//
+// This file only looks keys up. execution.ts records them, and checkpoint/records/key-table.ts holds them.
+//
 // - [keyed-write-once] A keyed write that returns commits an entry in the key table [key-commits-with-change], even if it
 //   changed nothing. Each write checks that table in its turn, so only one of a call and its repeats takes effect.
 // - [repeats-share-answer] Repeats that wait while a call runs get its answer, and it is not cancelled while one of

@@ -2,6 +2,22 @@
 // always this is one frame to the actor's owner and one back, which needs neither a timer nor a promise here. Anything
 // unusual starts the loop of `#run`, which continues until the call is answered, or on its way again.
 //
+// Here is an unlucky `increment()`:
+//
+//     what happens                                      what the call does                           ID   attempt   frame
+//     the registry names A as the owner                 goes to A (`#sendAtOnce`)                    41   1         1
+//     A commits the change, and freezes
+//     3 s pass without an answer                        goes to A again, in case a frame was lost    41   1         2
+//     the head gives the shard to B                     counts one retry, goes to B (`#deliver`)     41   2         1
+//     B finds 41 in the actor's records, and answers    ends with the result of A's run (`hear`)
+//
+// So there are three things to tell apart. The *call* has an ID, by which any host knows it again. An *attempt* is that call
+// at one owner in one epoch, and has a token, which its answer carries. A *frame* is one transmission of an attempt. Only a
+// lost attempt uses up a retry.
+//
+// Much of the counting here serves one question: if the call fails, may it have run? Had its time run out before any host
+// could be reached, its error would say `executed: 'no'`. After the first line above, a time-out has to say `'unknown'`.
+//
 // - [stable-call-id] The ID of a call never changes once it was sent. So the call takes effect once, whoever executes
 //   it.
 // - [latest-attempt-counts] Only the answer to the latest attempt counts. If the call threw or changed nothing at an

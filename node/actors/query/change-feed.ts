@@ -1,5 +1,17 @@
-// Reads the changes of one type (ADR 0061). A *pass* takes a cut through the journals, and reads their headers up to it.
-// They only say which names have changed. The state of each comes from its owner, and may be newer than the cut.
+// Reads the changes of one type (ADR 0061). No log has just those: they are spread over the journals of all hosts. So a
+// reader's *cursor* says how far it has read each journal. A *pass* takes a *cut*, which is the length of each journal now, and
+// reads the headers up to it. They only say which names have changed. The state of each comes from its owner.
+//
+// A reader of `User` has read 40 blocks of journal 7, which A writes, and 10 of journal 8, which B writes. It makes a pass:
+//
+//     `#goal`      The registry says that only these two have users. A and B give their lengths, so the cut is 43 and 11.
+//     journal 7    The three new blocks mention Ada, up to her record 6. She has just changed again, so A sends her state
+//                  as of record 7, which lies beyond the cut. The reader gets that state, and `#ahead` remembers it.
+//     journal 8    The new block mentions Bob, but compaction has only copied his old state there. `#isNew` leaves it out.
+//     the end      The cursor is 43 and 11. The next pass comes to Ada's record 7, and skips it.
+//
+// So a reader gets the newest state of each actor that has changed, and not every state in between. The cursor passes a
+// batch only when the reader asks for the next one, so a reader that fails gets that batch again.
 //
 // For a reader that is nearly up to date, all that takes one round trip: the writers of the open journals send the names and the
 // states together with their lengths, while a quorum confirms that there are no other writers.

@@ -1,6 +1,19 @@
-// Lets one actor at most take a unique key (ADR 0062). Only states hold keys. While a change is on its way into a state, its
-// owner has an *intent* in memory, which ends with the process. It notes that intent, and then asks a replica of the index
-// whether the key is free (arbiter.ts).
+// Lets one actor at most take a unique key (ADR 0062). A look at the index is not enough, because a row appears only after
+// its change is committed, and two actors could both find none. So an owner first notes an *intent* in its memory, and then
+// asks a replica of the index who has a row or an intent with that key (arbiter.ts).
+//
+// The users "ada" and "bob" take the same address at the same time. Both methods have returned, and nothing is recorded yet:
+//
+//     Ada's owner                                        Bob's owner
+//     notes her intent, and asks                         notes his intent, and asks
+//     hears of Bob, a higher name: keeps her intent      hears of Ada, a lower name: withdraws his intent
+//     asks again, hears of nobody: `claim` resolves      asks again, hears of Ada, and waits
+//     her record is acknowledged, so her intent ends
+//                                                        asks again, hears of her row: TakenError, and his change is dropped
+//
+// Each notes before it asks, so at least one of them sees the other. Had Ada's host died before it wrote her record, her intent
+// would have gone with it. After the recovery Bob's owner would hear of nobody, note his intent again, ask once more, and get
+// the address. Only states hold keys, so a crash leaves no reservation to clean up.
 //
 // - [intent-outlasts-write] An intent stays until its record is acknowledged, or its log has failed. A boot that is over
 //   answers nothing, so rivals wait until its journals are sealed.

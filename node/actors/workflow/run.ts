@@ -1,5 +1,26 @@
-// One run of a workflow's method, on one object of its actor (ADR 0041). A "name" is a named step, turn, `until`, sleep
-// or race that the code awaits. Each turn of the run settles one, lets the code reach its next ones, and writes one record.
+// One run of a workflow's method, on one object of its actor (ADR 0041). A suspended function cannot be stored. So we store
+// the outcome of everything that it awaits, and after a crash or a sleep we run it again from its first line. A "name" is
+// one such thing: a named step, turn, `until`, sleep or race.
+//
+// Take a workflow that awaits the step "charge", then the sleep "cool off", and then the step "ship":
+//
+//     run   what happens                                                      the record says
+//     1     the code asks for "charge"                                        "charge" is running, attempt 1
+//           that record is acknowledged, so the step's function begins
+//           it returns. The code gets its result, and asks for "cool off"     "charge" is done; "cool off" is due at 9:00
+//           the actor leaves memory, and the code's promise never settles
+//     2     at 9:00 the code starts anew, and gets the result of "charge"
+//           "cool off" is due, so the code goes on, and asks for "ship"       "cool off" is done; "ship" is running, attempt 1
+//           the host is killed while that function runs
+//     3     the code gets both outcomes, and asks for "ship". That is
+//           stored as running, but has no attempt here, so it was lost        "ship" is running, attempt 2
+//           the function returns, and so does the method                      the workflow has ended
+//
+// So "charge" has run once and "ship" twice, but the calls that "ship" has made to other actors take effect once.
+//
+// Each record comes from one `#turn`, which is the place to start reading. It takes its turn among the actor's calls, gives
+// the code the stored outcomes (`#replay`), settles one name (`#endNames`), lets the code reach its next ones, and notes
+// that they begin (`#begin`). The function of a step runs between the turns (attempt.ts), so it holds up no call.
 //
 // - [outcome-is-final] A name that has an outcome never runs again. Later runs get the outcomes in the order in which
 //   they came about.

@@ -1,7 +1,22 @@
-// Decides what becomes of the older journals that the shards here have as segments (ADR 0042). One in which few actors
-// sleep is compacted: what is needed of it is copied, and the shards drop it with `trim`, so that it can be retired. Any
-// other stays as a cold segment, until half of it is garbage. All this follows from the registry, so it continues after any
-// interruption.
+// Decides what becomes of the older journals that the shards here have as segments (ADR 0042). A journal only grows, so its
+// space comes back only when all of it is deleted. Before that, the records that are still needed have to be copied out.
+// Copying costs writes, so the question is always whether enough of a journal is garbage.
+//
+// Suppose that a host has filled journal 7, and goes on in journal 8.
+//
+// - If ten busy counters have filled it, only their last states matter. The journal is *compacted* at once: the host copies
+//   those states into journal 8, and its shards drop the segment with the command `trim`. When no shard has it any more, the
+//   head retires it, and the replicas delete it.
+// - If an import of 50,000 users has filled it, nearly all of it is needed, and a copy would free nothing. So it stays:
+//
+//       at once   `#settle`      weighs it, which is to estimate how much is needed, and marks it as a *cold segment*
+//       then      `#survey`      tells the registry how many actors were created there, and when the first is due
+//       later     `#weighAgain`  10,000 users have been deleted, so 80% is needed. The verdict is `keep`
+//       later     `#weighAgain`  30,000 are gone, so 40% is needed. That is less than half, and the verdict is `sparse`
+//       at last   `#tend`        finds a second sparse segment, and has both compacted, the older one first
+//
+// The compactor stores no plan. `look` finds the next piece of work in the registry, so after a crash or a move the next
+// owner simply goes on. A disk that is short of space makes it compact sooner, and an erasure regardless of the weight.
 //
 // - [copy-before-drop] A shard drops a segment only after each of its names there was copied. That includes those
 //   whose newer records build on it. A name that fails keeps only its own shard from that.
