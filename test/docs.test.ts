@@ -68,7 +68,7 @@ test.each(documents)('%s names files that exist', (path) => {
 const CITED = /`([\w./-]+\.test\.ts)` ((?:“[^”]+”[,\s]*)+)/g
 
 test('from-ray.md cites tests by the titles they have', () => {
-  const cited = [...read('docs/guide/from-ray.md').matchAll(CITED)]
+  const cited = [...read('docs/reference/from-ray.md').matchAll(CITED)]
   const missing = cited.flatMap(([, file, titles]) => {
     const source = read(file!)
     return [...titles!.matchAll(/“([^”]+)”/g)]
@@ -81,7 +81,7 @@ test('from-ray.md cites tests by the titles they have', () => {
 })
 
 test('from-ray.md has no empty cell, and a test in every row', () => {
-  const rows = read('docs/guide/from-ray.md')
+  const rows = read('docs/reference/from-ray.md')
     .split('\n')
     .filter((line) => line.startsWith('| ') && !line.startsWith('| ---') && !line.endsWith(' shown by |'))
   const wrong = rows.filter((row) => {

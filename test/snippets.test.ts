@@ -12,6 +12,11 @@ import { snippetsOf } from './snippets.ts'
 const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[] = [
   ...[
     'actors',
+    'how-it-works',
+    'choosing-actors',
+    'from-ray',
+    'kv',
+    'budgets',
     'state',
     'calls',
     'transactions',
@@ -35,6 +40,10 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     path: `docs/guide/${page}.md`,
     complete: true,
   })),
+  ...['calls', 'indexes', 'state', 'lifecycle', 'transactions', 'placement'].map((page) => ({
+    path: `docs/reference/${page}.md`,
+    complete: true,
+  })),
   { path: 'README.md', complete: false },
   { path: 'docs/guide/testing.md', complete: false },
   { path: 'docs/operating/observing.md', complete: true },
@@ -48,7 +57,8 @@ const FOLDER = mkdtempSync(join(ROOT, 'dist/snippets-'))
 afterAll(() => rmSync(FOLDER, { recursive: true, force: true }))
 
 const documents = DOCUMENTS.map(({ path, complete }) => {
-  const folder = (program: string): string => `dist/${basename(FOLDER)}/${basename(path, '.md')}/${program}`
+  const folder = (program: string): string =>
+    `dist/${basename(FOLDER)}/${path.replace(/\.md$/, '')}/${program}`
   const snippets = snippetsOf(readFileSync(join(ROOT, path), 'utf8'), path, folder)
   const programs = snippets.programs.map(({ name, files }) => {
     mkdirSync(join(ROOT, folder(name)), { recursive: true })

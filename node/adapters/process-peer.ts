@@ -74,7 +74,7 @@ const terminal: Reporter = {
 let started: Promise<Started> | undefined
 
 /**
- * Starts the peer of this process, with the settings of the environment (docs/guide/frameworks.md). It waits for the other
+ * Starts the peer of this process, with the settings of the environment (docs/reference/frameworks.md). It waits for the other
  * peers as long as it takes. Rejects like `createNode`; it can be called again then. In a framework's build,
  * it rejects with MESH_UNAVAILABLE.
  *

@@ -136,7 +136,7 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   readonly diskReserveBytes?: number
   /**
    * What the retired logs of the last day may take on this peer's disk. `history()` and `rewind()` read them
-   * (docs/guide/history.md). They give way when the disk gets short. 0 keeps none. Default: a tenth of the disk.
+   * (docs/reference/history.md). They give way when the disk gets short. 0 keeps none. Default: a tenth of the disk.
    */
   readonly retainedBytes?: number
   /**

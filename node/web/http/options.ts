@@ -30,7 +30,7 @@ export interface GatewayLimits {
   readonly renewMs: number
 }
 
-/** What one user may cost one gateway, over all connections. Beyond it comes 429 (docs/guide/gateway.md). */
+/** What one user may cost one gateway, over all connections. Beyond it comes 429 (docs/guide/budgets.md). */
 export interface UserBudget {
   /** Memory for connections, watches with their values, unanswered calls and unread answers. Default 16 MiB. */
   readonly heldBytes: number
