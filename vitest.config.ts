@@ -43,6 +43,7 @@ const LONG_MESHES = [
   'examples/{basket,chat,examples,tracker,tutorial,workflows}.test.ts',
   'node/actors/*/{backup,hostile-workers,index-files,isolation,type-names}.real.test.ts',
   'node/attach/*.test.ts',
+  'node/adapters/langgraph/saver.real.test.ts',
   'node/web/client/browser.test.ts',
   'node/net/trust/{roles,trust}.test.ts',
   'testnet/{archive,backup,culprits,faults,history,isolation,kv,live-list,missing-links,task-queue,testnet,upgrade}.test.ts',
@@ -63,6 +64,9 @@ const ALONE = [
 
 /** In a context of its own, as apps may test theirs. */
 const IN_CONTEXT = ['node/peer/other-realm.test.ts']
+
+/** The makers' suite among them takes `describe` and `expect` from the globals. */
+const LANGGRAPH = ['node/adapters/langgraph/{saver,validation}.test.ts']
 
 /** Replaces modules, which files that share a process have loaded already. */
 const WITH_MOCKS = ['checkpoint/store/{windows,write-ahead-file}.test.ts']
@@ -98,7 +102,15 @@ const projects: ProjectConfig[] = [
   {
     name: 'small meshes',
     include: ['{node,cli,testnet,examples,bench}/**/*.test.ts'],
-    exclude: [...SIDE_BY_SIDE, ...LONG_MESHES, ...ALONE, ...IN_CONTEXT, ...OF_PROJECTS, '**/node_modules/**'],
+    exclude: [
+      ...SIDE_BY_SIDE,
+      ...LONG_MESHES,
+      ...ALONE,
+      ...IN_CONTEXT,
+      ...LANGGRAPH,
+      ...OF_PROJECTS,
+      '**/node_modules/**',
+    ],
     ...smallMeshes,
   },
   {
@@ -109,6 +121,7 @@ const projects: ProjectConfig[] = [
     sequence: { groupOrder: 3 },
   },
   { name: 'long, side by side', include: LONG_SIDE_BY_SIDE, ...sideBySide },
+  { name: 'long, LangGraph', include: LANGGRAPH, globals: true, ...sideBySide },
   { name: 'long, small meshes', include: LONG_MESHES, ...smallMeshes },
   { name: 'long, alone', include: ALONE, maxWorkers: 1, sequence: { groupOrder: 2 } },
 ]

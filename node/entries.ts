@@ -11,6 +11,7 @@ export const ENTRIES = {
   server: 'node/adapters/index.ts',
   next: 'node/adapters/next/index.ts',
   'next-cluster': 'node/adapters/next/cluster.ts',
+  langgraph: 'node/adapters/langgraph/index.ts',
   vite: 'node/adapters/vite.ts',
   register: 'node/adapters/register.ts',
   otel: 'node/ops/otel/index.ts',

@@ -37,7 +37,11 @@ const IMPORTED_PACKAGE =
   /(?:^(?:im|ex)port .*?from |\b(?:await import|require)\()['"]((?:@[\w-]+\/)?[\w-]+)(?![\w:-])/gm
 
 beforeAll(async () => {
-  installed = await install(app, ROOT, ['@types/node', '@opentelemetry/api'])
+  installed = await install(app, ROOT, [
+    '@types/node',
+    '@langchain/langgraph-checkpoint',
+    '@opentelemetry/api',
+  ])
   writeFileSync(join(app, 'package.json'), '{ "type": "module" }')
   writeFileSync(join(app, 'actors.js'), ACTORS)
 })
@@ -130,10 +134,16 @@ test('it declares the packages that it imports, and no others, each with an exac
     .flatMap((file) => [...readFileSync(join(installed, file), 'utf8').matchAll(IMPORTED_PACKAGE)])
     .map(([, name]) => name!)
   const { dependencies = {} } = manifestOf(installed)
-  // Three are peer dependencies. Of two others we use only types; libp2p's also decides the version that its parts share.
+  // Four are peer dependencies. Of two others we use only types; libp2p's also decides the version that its parts share.
   // hypercore-storage is listed only to pin it.
   expect(new Set([...imported, '@libp2p/interface', '@standard-schema/spec', 'hypercore-storage'])).toEqual(
-    new Set([...Object.keys(dependencies), '@opentelemetry/api', 'react', 'vite']),
+    new Set([
+      ...Object.keys(dependencies),
+      '@langchain/langgraph-checkpoint',
+      '@opentelemetry/api',
+      'react',
+      'vite',
+    ]),
   )
   expect(Object.values(dependencies).filter((version) => !/^\d+\.\d+\.\d+$/.test(version))).toEqual([])
 })

@@ -33,6 +33,7 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     'frameworks',
     'login',
     'yjs',
+    'langgraph',
     'indexes',
     'relations',
     'consumers',

@@ -44,6 +44,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
   'actor-mesh/testnet': 'testnet/index.ts',
   'actor-mesh/http': 'node/web/http/index.ts',
   'actor-mesh/client': 'node/web/client/index.ts',
+  'actor-mesh/langgraph': 'node/adapters/langgraph/index.ts',
   'actor-mesh/server': 'node/adapters/index.ts',
   'actor-mesh/otel': 'node/ops/otel/index.ts',
 }

@@ -1,0 +1,189 @@
+// The actors that keep the threads of LangGraph. A longer conversation has more of them, but no larger ones.
+//
+//   LangGraphThread    { generation }     one for each thread; every change is a transaction of it
+//   LangGraphRecord    a checkpoint       its values name chunks (chunks.ts)
+//                      a task's writes    the same; they can arrive before their checkpoint
+//                      a chunk
+//
+// A thread gets a random generation with its first write, and its records are named and indexed by that. `deleteThread` may
+// have to delete a million records, which no transaction can. So it drops the generation, which hides all of them at once,
+// and then sweeps them away. A new conversation under the same ID has another generation, and is out of the sweep's reach.
+//
+// - [chunks-of-one-generation] A write that relies on stored chunks is refused if their generation has been dropped.
+// - [sweep-outlives-caller] The change that drops a generation also sets the alarm that deletes its records.
+
+import { Actor, type ActorClass, index } from '../../index.ts'
+import { type Chunk, hashOf, type StoredValue } from './chunks.ts'
+
+/** Few enough for the five seconds of a transaction on a busy machine. */
+export const RECORDS_PER_TRANSACTION = 32
+/** The caller of `deleteThread` sweeps, too. The alarm leaves it this much time for each turn. */
+const SWEEP_AFTER_MS = 200
+/** A record is written once, and read without waking it. */
+const RECORD_IDLE_MS = 1000
+
+export interface Address {
+  readonly thread: string
+  readonly namespace: string
+  readonly id: string
+}
+
+export interface CheckpointRecord extends Address {
+  readonly kind: 'checkpoint'
+  readonly parent: string | undefined
+  /** The checkpoint without the values of its channels. */
+  readonly frame: StoredValue
+  readonly metadata: StoredValue
+  readonly channels: readonly (readonly [name: string, value: StoredValue])[]
+}
+
+export interface Write {
+  /** The position among the task's writes. Errors, interrupts and the like each have a negative one. */
+  readonly slot: number
+  readonly path: string
+  readonly channel: string
+  readonly value: StoredValue
+}
+
+export interface TaskRecord extends Address {
+  readonly kind: 'task'
+  readonly task: string
+  readonly writes: readonly Write[]
+}
+
+export interface ChunkRecord {
+  readonly kind: 'chunk'
+  readonly hash: string
+  readonly chunk: Chunk
+}
+
+export type AnyRecord = CheckpointRecord | TaskRecord | ChunkRecord
+
+export interface RecordState {
+  generation: string
+  record: AnyRecord | null
+}
+
+// Names and keys are hashes, because IDs and namespaces can be long, and names are neither encrypted nor erased at once.
+export const threadName = (thread: string): string => hashOf([thread])
+export const chunkName = (generation: string, hash: string): string => hashOf([generation, hash])
+export const checkpointName = (generation: string, { namespace, id }: Address): string =>
+  hashOf([generation, namespace, id])
+
+function nameOf(generation: string, record: AnyRecord): string {
+  if (record.kind === 'chunk') return chunkName(generation, record.hash)
+  if (record.kind === 'checkpoint') return checkpointName(generation, record)
+  return hashOf([generation, record.namespace, record.id, record.task])
+}
+
+/** What a list of checkpoints is about: all threads, one, or one of its namespaces. */
+export function scopeOf(generation?: string, namespace?: string): string {
+  if (generation === undefined) return ''
+  return namespace === undefined ? generation : hashOf([generation, namespace])
+}
+
+export class LangGraphRecord extends Actor<RecordState> {
+  static readonly actorName = 'LangGraphRecord'
+  static readonly options = { idleMs: RECORD_IDLE_MS } as const
+  static readonly indexes = {
+    /** All records of a generation. Those of tasks are under the name of their checkpoint. */
+    parts: index(
+      ({ generation, record }: RecordState, name) =>
+        record && {
+          key: [generation, record.kind, record.kind === 'task' ? checkpointName(generation, record) : name],
+        },
+    ),
+    /** The IDs of checkpoints sort by time. */
+    history: index(
+      ({ generation, record }: RecordState) =>
+        record?.kind === 'checkpoint' &&
+        [scopeOf(), scopeOf(generation), scopeOf(generation, record.namespace)].map((scope) => ({
+          key: [scope, record.id] as const,
+        })),
+    ),
+  }
+  override state: RecordState = { generation: '', record: null }
+
+  store(generation: string, record: AnyRecord): void {
+    const earlier = this.state.record?.kind === 'task' ? this.state.record.writes : []
+    this.state.generation = generation
+    this.state.record =
+      record.kind === 'task' ? { ...record, writes: merged(earlier, record.writes) } : record
+  }
+
+  discard(): void {
+    this.context.deleteSelf()
+  }
+}
+
+/** LangGraph's rule for a task that writes again: its first results count, but its last error or interrupt. */
+function merged(earlier: readonly Write[], later: readonly Write[]): Write[] {
+  const bySlot = new Map(earlier.map((write) => [write.slot, write]))
+  for (const write of later) if (write.slot < 0 || !bySlot.has(write.slot)) bySlot.set(write.slot, write)
+  return [...bySlot.values()]
+}
+
+interface ThreadState {
+  generation: string | undefined
+  /** The generations that still have records to delete. */
+  dropped: string[]
+}
+
+export class LangGraphThread extends Actor<ThreadState> {
+  static readonly actorName = 'LangGraphThread'
+  static readonly options = {
+    readOnly: ['generation'],
+    transactions: ['write', 'sweep'],
+    retry: { attempts: Number.POSITIVE_INFINITY },
+  } as const
+  override state: ThreadState = { generation: undefined, dropped: [] }
+
+  generation(): string | undefined {
+    return this.state.generation
+  }
+
+  /** Returns the generation that has the records now, or undefined if it refuses them ([chunks-of-one-generation]). */
+  async write(records: readonly AnyRecord[], reliesOn: string | undefined): Promise<string | undefined> {
+    if (reliesOn !== undefined && reliesOn !== this.state.generation) return undefined
+    this.state.generation ??= this.context.randomUUID()
+    const { generation } = this.state
+    await Promise.all(
+      records.map((record) => this.#record(nameOf(generation, record)).store(generation, record)),
+    )
+    return generation
+  }
+
+  drop(): void {
+    if (this.state.generation !== undefined) this.state.dropped.push(this.state.generation)
+    this.state.generation = undefined
+    this.#planSweep() // [sweep-outlives-caller]
+  }
+
+  /** Deletes some records, and says whether more are left. As a transaction, it finds the rows of all earlier writes. */
+  async sweep(): Promise<boolean> {
+    const [generation] = this.state.dropped
+    if (generation !== undefined) {
+      const parts = this.context.index(LangGraphRecord, 'parts')
+      const { rows, next } = await parts.page({ prefix: [generation], limit: RECORDS_PER_TRANSACTION })
+      await Promise.all(rows.map(({ name }) => this.#record(name).discard()))
+      if (next === undefined) this.state.dropped.shift()
+    }
+    this.#planSweep()
+    return this.state.dropped.length > 0
+  }
+
+  #planSweep(): void {
+    if (this.state.dropped.length > 0) this.schedule.with({ id: 'sweep' }).after(SWEEP_AFTER_MS, this.sweep)
+    else if (this.state.generation === undefined) this.context.deleteSelf()
+  }
+
+  #record(name: string) {
+    return this.context.actor(LangGraphRecord, name)
+  }
+}
+
+/** The actor classes of `MeshSaver`. Add them to those of your app: `actors: { ...langGraphActors, Cart }`. */
+export const langGraphActors: Readonly<Record<'LangGraphThread' | 'LangGraphRecord', ActorClass>> = {
+  LangGraphThread,
+  LangGraphRecord,
+}

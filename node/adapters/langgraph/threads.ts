@@ -1,0 +1,184 @@
+// Writes and finds the records of threads (actors.ts). It keeps nothing between requests, so any peer can serve any thread.
+//
+// To write a checkpoint, it asks which of its chunks the thread lacks, and sends those and the checkpoint in one transaction.
+// A value with megabytes of new content needs several. If the caller dies between two, some chunks are there that nothing
+// names. No reader sees them, the next attempt uses them, and they go with the thread.
+//
+// - [chunks-before-their-users] No record is stored before the chunks that it names. So whoever finds a checkpoint can read
+//   it, and whoever finds a list of chunks need not ask for those below it.
+// - [saver-calls-stand-alone] No call belongs to the method, step or transaction in which the graph runs. After a crash, a
+//   graph goes on with its next checkpoint, which the mesh must not take for a repeat of the first.
+
+import { AsyncLocalStorage } from 'node:async_hooks'
+import type { MeshNode } from '../../index.ts'
+import {
+  type Address,
+  type AnyRecord,
+  type CheckpointRecord,
+  type ChunkRecord,
+  checkpointName,
+  chunkName,
+  LangGraphRecord,
+  LangGraphThread,
+  RECORDS_PER_TRANSACTION,
+  type RecordState,
+  scopeOf,
+  type TaskRecord,
+  threadName,
+} from './actors.ts'
+import { ChunkSet, childrenOf, type StoredValue } from './chunks.ts'
+
+/** With the largest chunks, an answer has 4 MiB. */
+const CHUNKS_PER_QUERY = 256
+const RECORDS_PER_PAGE = 50
+/** As long as a call. By default, a query waits only five seconds for an index that is new. */
+const PATIENT = { timeoutMs: 30_000 }
+
+/** Runs a function in the asynchronous context in which the app was loaded ([saver-calls-stand-alone]). */
+const alone = AsyncLocalStorage.snapshot()
+
+export interface Found {
+  readonly generation: string
+  readonly record: CheckpointRecord
+}
+
+/** A part that is undefined matches all checkpoints. */
+export interface Search {
+  readonly thread: string | undefined
+  readonly namespace: string | undefined
+  readonly id: string | undefined
+  readonly before?: string | undefined
+}
+
+export const valuesOf = (record: CheckpointRecord | TaskRecord): StoredValue[] =>
+  record.kind === 'task'
+    ? record.writes.map(({ value }) => value)
+    : [record.frame, record.metadata, ...record.channels.map(([, value]) => value)]
+
+export class GraphThreads {
+  readonly #node: MeshNode
+
+  constructor(node: MeshNode) {
+    this.#node = node
+  }
+
+  async write(record: CheckpointRecord | TaskRecord, chunks: ChunkSet): Promise<void> {
+    let generation = chunks.byHash.size === 0 ? undefined : await this.#generation(record.thread)
+    const missing = await this.#missing(generation, valuesOf(record), chunks)
+    const records: AnyRecord[] = [...missing, record] // [chunks-before-their-users]
+    for (const batch of batchesOf(records, RECORDS_PER_TRANSACTION)) {
+      generation = await alone(() => this.#thread(record.thread).write(batch, generation))
+      if (generation === undefined) return this.write(record, chunks) // The thread was deleted meanwhile.
+    }
+  }
+
+  async delete(thread: string): Promise<void> {
+    await alone(() => this.#thread(thread).drop())
+    for (let hasMore = true; hasMore; ) hasMore = await alone(() => this.#thread(thread).sweep())
+  }
+
+  /** The newest come first. `wanted` is how many the caller expects to take. */
+  async *find({ thread, namespace, id, before }: Search, wanted: number): AsyncGenerator<Found> {
+    if (id !== undefined && before !== undefined && id >= before) return
+    const generation = thread === undefined ? undefined : await this.#generation(thread)
+    if (thread !== undefined && generation === undefined) return
+    const query = {
+      prefix: [scopeOf(generation, namespace)] as const,
+      ...(id === undefined ? before !== undefined && { lt: before } : { gte: id, lte: id }),
+      reverse: true,
+      limit: Math.min(wanted, RECORDS_PER_PAGE),
+    }
+    const history = this.#node.index(LangGraphRecord, 'history').with(PATIENT)
+    for await (const { generation, record } of paged((after) =>
+      history.page({ ...query, after, states: true }),
+    ))
+      if (record?.kind === 'checkpoint' && (namespace === undefined || record.namespace === namespace))
+        yield { generation, record }
+  }
+
+  async tasks(generation: string, checkpoint: Address): Promise<TaskRecord[]> {
+    const prefix = [generation, 'task', checkpointName(generation, checkpoint)] as const
+    const query = { prefix, limit: RECORDS_PER_PAGE }
+    const tasks: TaskRecord[] = []
+    for await (const { record } of paged((after) => this.#parts().page({ ...query, after, states: true })))
+      if (record?.kind === 'task') tasks.push(record)
+    return tasks
+  }
+
+  /**
+   * The last read for a checkpoint. Undefined if its thread has been deleted, because the sweep may then have taken a part
+   * of what this or an earlier read was to find.
+   */
+  async chunks({ generation, record }: Found, values: readonly StoredValue[]): Promise<ChunkSet | undefined> {
+    const chunks = new ChunkSet()
+    await descend(values, async (hashes) => {
+      const names = hashes.map((hash) => chunkName(generation, hash))
+      const states = await alone(() => this.#node.states(LangGraphRecord, names))
+      const found = states.flatMap((state) => (state?.record?.kind === 'chunk' ? [state.record] : []))
+      for (const { hash, chunk } of found) chunks.byHash.set(hash, chunk)
+      return found.flatMap(({ chunk }) => childrenOf(chunk))
+    })
+    return generation === (await this.#generation(record.thread)) ? chunks : undefined
+  }
+
+  async #missing(
+    generation: string | undefined,
+    values: StoredValue[],
+    chunks: ChunkSet,
+  ): Promise<ChunkRecord[]> {
+    const all = [...chunks.byHash].map(([hash, chunk]): ChunkRecord => ({ kind: 'chunk', hash, chunk }))
+    if (generation === undefined) return all
+    const missing = new Set<string>()
+    await descend(values, async (hashes) => {
+      const prefixes = hashes.map((hash) => [generation, 'chunk', chunkName(generation, hash)] as const)
+      const { rows } = await alone(() => this.#parts().counts({ prefixes }))
+      const absent = hashes.filter((_, n) => !rows[n]?.count)
+      for (const hash of absent) missing.add(hash)
+      return absent.flatMap((hash) => childrenOf(chunks.get(hash)))
+    })
+    return all.filter(({ hash }) => missing.has(hash))
+  }
+
+  #generation(thread: string): Promise<string | undefined> {
+    return alone(() => this.#thread(thread).generation())
+  }
+
+  #thread(thread: string) {
+    return this.#node.actor(LangGraphThread, threadName(thread))
+  }
+
+  #parts() {
+    return this.#node.index(LangGraphRecord, 'parts').with(PATIENT)
+  }
+}
+
+/** Goes down the chunks of some values, level by level. `visit` gets hashes, and returns those to go on with. */
+async function descend(
+  values: readonly StoredValue[],
+  visit: (hashes: string[]) => Promise<string[]>,
+): Promise<void> {
+  let level = values.flatMap(({ hashes }) => hashes)
+  while (level.length > 0) {
+    const below: string[][] = []
+    for (const batch of batchesOf([...new Set(level)], CHUNKS_PER_QUERY)) below.push(await visit(batch))
+    level = below.flat()
+  }
+}
+
+interface Page {
+  readonly rows: readonly { readonly state: RecordState }[]
+  readonly next: string | undefined
+}
+
+async function* paged(read: (after: string | undefined) => Promise<Page>): AsyncGenerator<RecordState> {
+  let after: string | undefined
+  do {
+    const { rows, next } = await alone(() => read(after))
+    for (const { state } of rows) yield state
+    after = next
+  } while (after !== undefined)
+}
+
+function* batchesOf<Item>(items: readonly Item[], size: number): Generator<Item[]> {
+  for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size)
+}
