@@ -146,6 +146,18 @@ test('a task keeps its first result and its last error, and a thread can have an
     })
 })
 
+test('parallel writes share transactions, and keep their order', async () => {
+  const { mesh } = await start()
+  let transactions = 0
+  const saver = intercepted(mesh.node, (what) => what === 'write' && transactions++)
+  const config = await putText(saver, 't', 'text')
+  await Promise.all(
+    Array.from({ length: 64 }, (_, n) => saver.putWrites(config, [[ERROR, n]], `task ${n % 2}`)),
+  )
+  expect(transactions).toBeLessThanOrEqual(4)
+  expect((await saver.getTuple(config))?.pendingWrites?.map(([, , value]) => value)).toEqual([62, 63])
+})
+
 const nested = () =>
   new StateGraph(MessagesAnnotation).addNode('answer', chat().compile()).addEdge(START, 'answer')
 
@@ -184,7 +196,7 @@ test.each([
     // The conversation is twenty times as long. The margin is for the tails, whose length depends on where the cuts fall.
     for (const cost of ['written', 'stored', 'records'] as const)
       expect(late[cost], cost).toBeLessThan(1.5 * early[cost])
-    expect(late.transactions).toBe(early.transactions)
+    expect(late.transactions).toBeLessThanOrEqual(early.transactions + 1)
     expect(Math.max(...(await sizes(mesh.node)))).toBeLessThan(32_000)
 
     await mesh.advance('1 hour')

@@ -1,4 +1,4 @@
-// Writes and finds the records of threads (actors.ts). It keeps nothing between requests, so any peer can serve any thread.
+// Writes and finds the records of threads (actors.ts). It caches nothing, so any peer can serve any thread.
 //
 // To write a checkpoint, it asks which of its chunks the thread lacks, and sends those and the checkpoint in one transaction.
 // A value with megabytes of new content needs several. If the caller dies between two, some chunks are there that nothing
@@ -55,21 +55,29 @@ export const valuesOf = (record: CheckpointRecord | TaskRecord): StoredValue[] =
     ? record.writes.map(({ value }) => value)
     : [record.frame, record.metadata, ...record.channels.map(([, value]) => value)]
 
+interface Waiting {
+  readonly record: CheckpointRecord | TaskRecord
+  readonly chunks: ChunkSet
+  readonly resolve: (stored: Promise<void>) => void
+}
+
 export class GraphThreads {
   readonly #node: MeshNode
+  /** For each thread with a write under way. */
+  readonly #waiting = new Map<string, Waiting[]>()
 
   constructor(node: MeshNode) {
     this.#node = node
   }
 
-  async write(record: CheckpointRecord | TaskRecord, chunks: ChunkSet): Promise<void> {
-    let generation = chunks.byHash.size === 0 ? undefined : await this.#generation(record.thread)
-    const missing = await this.#missing(generation, valuesOf(record), chunks)
-    const records: AnyRecord[] = [...missing, record] // [chunks-before-their-users]
-    for (const batch of batchesOf(records, RECORDS_PER_TRANSACTION)) {
-      generation = await alone(() => this.#thread(record.thread).write(batch, generation))
-      if (generation === undefined) return this.write(record, chunks) // The thread was deleted meanwhile.
-    }
+  /** Writes that come while one of their thread is under way go together. Thousands of parallel tasks would time out otherwise. */
+  write(record: CheckpointRecord | TaskRecord, chunks: ChunkSet): Promise<void> {
+    const isIdle = !this.#waiting.has(record.thread)
+    const queue = this.#waiting.get(record.thread) ?? []
+    this.#waiting.set(record.thread, queue)
+    const written = new Promise<void>((resolve) => queue.push({ record, chunks, resolve }))
+    if (isIdle) void this.#drain(record.thread, queue)
+    return written
   }
 
   async delete(thread: string): Promise<void> {
@@ -119,6 +127,29 @@ export class GraphThreads {
       return found.flatMap(({ chunk }) => childrenOf(chunk))
     })
     return generation === (await this.#generation(record.thread)) ? chunks : undefined
+  }
+
+  async #drain(thread: string, queue: Waiting[]): Promise<void> {
+    while (queue.length > 0) {
+      const group = queue.splice(0)
+      const stored = this.#store(thread, group)
+      for (const { resolve } of group) resolve(stored)
+      await Promise.allSettled([stored])
+    }
+    this.#waiting.delete(thread)
+  }
+
+  async #store(thread: string, group: readonly Waiting[]): Promise<void> {
+    const records = group.map(({ record }) => record)
+    const chunks = new ChunkSet()
+    for (const each of group) for (const [hash, chunk] of each.chunks.byHash) chunks.byHash.set(hash, chunk)
+    let generation = chunks.byHash.size === 0 ? undefined : await this.#generation(thread)
+    const missing = await this.#missing(generation, records.flatMap(valuesOf), chunks)
+    const inOrder: AnyRecord[] = [...missing, ...records] // [chunks-before-their-users]
+    for (const batch of batchesOf(inOrder, RECORDS_PER_TRANSACTION)) {
+      generation = await alone(() => this.#thread(thread).write(batch, generation))
+      if (generation === undefined) return this.#store(thread, group) // The thread was deleted meanwhile.
+    }
   }
 
   async #missing(
