@@ -1,10 +1,11 @@
-// `npm run build` compiles each source to one file in dist/, with its types beside it, and writes the API reference.
-// `node build/main.ts <folder>` writes both below another folder than the project's.
+// `npm run build` compiles each source to one file in dist/, with its types beside it, and writes the API reference and llms.txt.
+// `node build/main.ts <folder>` writes them below another folder than the project's.
 
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { API_PATH, apiText, readApi } from './api-reference.ts'
+import { contentsOf, llmsText } from './contents.ts'
 
 const ROOT = dirname(import.meta.dirname)
 const target = resolve(process.argv[2] ?? ROOT)
@@ -15,6 +16,11 @@ const compiler = join(ROOT, 'node_modules/typescript/bin/tsc')
 execFileSync(process.execPath, [compiler, '-p', join(ROOT, 'tsconfig.build.json'), '--outDir', dist], {
   stdio: 'inherit',
 })
+
+writeFileSync(
+  join(target, 'llms.txt'),
+  llmsText(contentsOf(readFileSync(join(ROOT, 'docs/README.md'), 'utf8'))),
+)
 
 const reference = join(target, API_PATH)
 mkdirSync(dirname(reference), { recursive: true })

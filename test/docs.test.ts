@@ -4,6 +4,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { contentsOf } from '../build/contents.ts'
+import { sitePages } from '../build/site-pages.ts'
 import { loadCommands } from '../cli/commands.ts'
 import { EXIT_CODE_TABLE } from '../cli/helpers/exit-codes.ts'
 
@@ -63,6 +65,21 @@ test.each(documents)('%s names files that exist', (path) => {
     ...read(path).matchAll(/`((?:mesh|checkpoint|node|testnet|sim|cli|examples|bench|test)\/[\w./-]+\.ts)`/g),
   ]
   expect(named.map((match) => match[1]!).filter((file) => !existsSync(join(ROOT, file)))).toEqual([])
+})
+
+test('docs/README.md lists every document for users, and so do the sidebar and llms.txt', () => {
+  const listed = contentsOf(read('docs/README.md')).sections.flatMap(({ pages }) =>
+    pages.map(({ path }) => `docs/${path}`),
+  )
+  const forUsers = ['docs/guide', 'docs/operating', 'docs/reference'].flatMap(markdownIn)
+  expect(forUsers.filter((path) => !listed.includes(path))).toEqual([])
+})
+
+test('the site has pages for linked examples, and none of the marks for tests', () => {
+  const pages = sitePages(ROOT)
+  expect(pages.get('guide/lifecycle.md')).toContain('/source/examples/local-mesh-ts.md)')
+  expect(pages.get('source/examples/local-mesh-ts.md')).toContain(read('examples/local-mesh.ts'))
+  expect(pages.get('guide/lifecycle.md')).not.toMatch(/run=|file=/)
 })
 
 const CITED = /`([\w./-]+\.test\.ts)` ((?:“[^”]+”[,\s]*)+)/g

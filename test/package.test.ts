@@ -185,6 +185,14 @@ test('it has every entry, and the documents for its users', () => {
   expect(files.filter((file) => !existsSync(join(installed, file)))).toEqual([])
 })
 
+test('its llms.txt leads to documents that it has', () => {
+  const links = [...readFileSync(join(installed, 'llms.txt'), 'utf8').matchAll(/\]\((.+?)\)/g)].map(
+    (match) => match[1]!,
+  )
+  expect(links).toContain('docs/guide/how-it-works.md')
+  expect(links.filter((file) => !existsSync(join(installed, file)))).toEqual([])
+})
+
 test('it has no script for users to review', () => {
   const manifest = manifestOf(ROOT)
   // npm asks about `prepare`, too, if the package comes from a file. `npm ci` in a clone builds by `postprepare`.

@@ -1,0 +1,35 @@
+// `npm run site` builds the documents into site/dist/html, which any web server can serve. The search runs in the browser.
+
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { defineConfig } from '@rspress/core'
+import { contentsOf } from '../build/contents.ts'
+import { sitePages } from '../build/site-pages.ts'
+
+const ROOT = dirname(import.meta.dirname)
+const PAGES = join(ROOT, 'site/dist/pages')
+
+rmSync(PAGES, { recursive: true, force: true })
+for (const [path, content] of sitePages(ROOT)) {
+  mkdirSync(dirname(join(PAGES, path)), { recursive: true })
+  writeFileSync(join(PAGES, path), content)
+}
+
+const { summary, sections } = contentsOf(readFileSync(join(ROOT, 'docs/README.md'), 'utf8'))
+
+export default defineConfig({
+  root: PAGES,
+  outDir: 'dist/html',
+  title: 'actor-mesh',
+  description: summary,
+  globalStyles: join(ROOT, 'site/style.css'),
+  markdown: { defaultWrapCode: true },
+  themeConfig: {
+    sidebar: {
+      '/': sections.map(({ title, pages }) => ({
+        text: title,
+        items: pages.map((page) => ({ text: page.title, link: `/${page.path.replace(/\.md$/, '')}` })),
+      })),
+    },
+  },
+})
