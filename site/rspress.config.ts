@@ -23,7 +23,6 @@ export default defineConfig({
   title: 'actor-mesh',
   description: summary,
   globalStyles: join(ROOT, 'site/style.css'),
-  markdown: { defaultWrapCode: true },
   themeConfig: {
     sidebar: {
       '/': sections.map(({ title, pages }) => ({
