@@ -33,6 +33,7 @@ const LONG_SIDE_BY_SIDE = [
   'sim/swarm/rescue-seed.test.ts',
   'sim/{model,scale,sequences}/*.test.ts',
   'testnet/in-process/many-workflows.test.ts',
+  'test/better-auth/{adapter,crashes,suites}.test.ts',
   'test/fuzz/*.test.ts',
   'test/{package,snippets}.test.ts',
 ]
@@ -56,6 +57,7 @@ const ALONE = [
   'testnet/large-state.test.ts',
   'test/releases/rolling.test.ts',
   'examples/postgres-table.test.ts',
+  'test/better-auth/kill.test.ts',
   'test/bulk/bulk.test.ts',
   'bench/scenarios/scenarios.test.ts',
   'testnet/chaos/**/*.test.ts',

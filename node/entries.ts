@@ -9,6 +9,7 @@ export const ENTRIES = {
   client: 'node/web/client/index.ts',
   react: 'node/web/react/index.ts',
   server: 'node/adapters/index.ts',
+  'better-auth': 'node/adapters/better-auth/index.ts',
   next: 'node/adapters/next/index.ts',
   'next-cluster': 'node/adapters/next/cluster.ts',
   langgraph: 'node/adapters/langgraph/index.ts',

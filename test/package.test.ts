@@ -39,6 +39,7 @@ const IMPORTED_PACKAGE =
 beforeAll(async () => {
   installed = await install(app, ROOT, [
     '@types/node',
+    '@better-auth/core',
     '@langchain/langgraph-checkpoint',
     '@opentelemetry/api',
   ])
@@ -134,11 +135,12 @@ test('it declares the packages that it imports, and no others, each with an exac
     .flatMap((file) => [...readFileSync(join(installed, file), 'utf8').matchAll(IMPORTED_PACKAGE)])
     .map(([, name]) => name!)
   const { dependencies = {} } = manifestOf(installed)
-  // Four are peer dependencies. Of two others we use only types; libp2p's also decides the version that its parts share.
+  // Five are peer dependencies. Of two others we use only types; libp2p's also decides the version that its parts share.
   // hypercore-storage is listed only to pin it.
   expect(new Set([...imported, '@libp2p/interface', '@standard-schema/spec', 'hypercore-storage'])).toEqual(
     new Set([
       ...Object.keys(dependencies),
+      '@better-auth/core',
       '@langchain/langgraph-checkpoint',
       '@opentelemetry/api',
       'react',
@@ -166,6 +168,9 @@ async function compile(source: string, options: string): Promise<unknown> {
 test('the types of all exports are complete', async () => {
   const names = Object.keys(manifestOf(installed).exports).filter((name) => name !== './package.json')
   const lines = names.map((name, i) => `export * as entry${i} from '${join('actor-mesh', name)}'`)
+  // The types of Better Auth name a module of Bun.
+  writeFileSync(join(app, 'bun.d.ts'), "declare module 'bun:sqlite' { export class Database {} }")
+  lines.unshift('/// <reference path="./bun.d.ts" />')
   expect(await compile(lines.join('\n'), '--types node')).toEqual({ code: 0, out: '', err: '' })
 })
 

@@ -42,6 +42,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
   'actor-mesh': 'node/index.ts',
   'actor-mesh/test': 'testnet/in-process/index.ts',
   'actor-mesh/testnet': 'testnet/index.ts',
+  'actor-mesh/better-auth': 'node/adapters/better-auth/index.ts',
   'actor-mesh/http': 'node/web/http/index.ts',
   'actor-mesh/client': 'node/web/client/index.ts',
   'actor-mesh/langgraph': 'node/adapters/langgraph/index.ts',

@@ -41,6 +41,7 @@ interface NextConfig {
 const MODULES = ['mesh.ts', 'src/mesh.ts', 'mesh.js', 'src/mesh.js']
 const STAND_INS = {
   'actor-mesh': 'index',
+  'actor-mesh/better-auth': 'better-auth',
   'actor-mesh/langgraph': 'langgraph',
   'actor-mesh/http': 'http',
   'actor-mesh/otel': 'otel',

@@ -1,0 +1,1 @@
+export * from '../../dist/node/adapters/better-auth/index.js'

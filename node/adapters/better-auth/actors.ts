@@ -1,0 +1,149 @@
+// Each record of Better Auth is an actor. After Ada has signed up, there are three:
+//
+//   AuthUser/u7                  { id: 'u7', name: 'Ada', email: 'ada@example.com' }
+//   AuthRecord/account:Zk3…      { id: 'a1', userId: 'u7', providerId: 'credential', password: '…' }
+//   AuthRecord/session:9xQ…      { id: 's4', userId: 'u7', token: '…', expiresAt: … }
+//
+// The classes know no schema. One index has a row for every field, and each state lists its own unique fields. So a
+// release with another plugin changes no class, and has no index to build.
+
+import { hash } from 'node:crypto'
+import { Actor, index, type KeyPart, PublicError, snapshot, unique } from '../../index.ts'
+import { type Fields, matches, type Patch, patched, type Where } from './conditions.ts'
+
+/** An expired record stays for this long, so that Better Auth can still tell an expired code from a wrong one. */
+const GRACE_MS = 3600_000
+
+export interface Stored<Own extends Fields = Fields> {
+  /** Such as `session`. Empty as long as the record does not exist. */
+  readonly model: string
+  readonly fields: Own
+  /** The groups of fields whose values this record has taken in the unique index. */
+  readonly unique: readonly (readonly string[])[]
+  /** Whether it deletes itself after its `expiresAt`. */
+  readonly expires: boolean
+  /** Tells it from an earlier or later record with the same ID. */
+  readonly incarnation: string
+  readonly revision: number
+}
+
+/** What a writer relies on. A record that does not exist has an empty incarnation. */
+export interface Expected {
+  readonly incarnation: string
+  readonly revision?: number
+  readonly where?: Where
+}
+
+export const CONFLICT = 'AUTH_CONFLICT'
+export const conflict = (): Error =>
+  new PublicError(CONFLICT, 'Another request has changed the same records. Try again.', { status: 409 })
+
+/** 132 bits. */
+export const digest = (text: string): string => hash('sha256', text, 'base64url').slice(0, 22)
+
+/**
+ * A value in the index of fields, if it can be there. A text is there as digests, so it may be of any length, and no key shows
+ * an address or a token. The first digest alone finds it regardless of case.
+ */
+export function keyOf(value: unknown): readonly KeyPart[] | undefined {
+  if (typeof value === 'string') return [digest(value.toLowerCase()).slice(0, 10), digest(value)]
+  const isOrdered = typeof value === 'number' || typeof value === 'boolean' || value instanceof Date
+  return isOrdered && !Number.isNaN(Number(value)) ? [Number(value), null] : undefined
+}
+
+/** A record of Better Auth. Only the adapter calls its methods. */
+export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> {
+  // Reads take the stored state, so an actor is of no use in memory once it was written.
+  static readonly options = { readOnly: ['check'], idleMs: 30_000 } as const
+  static readonly indexes = {
+    fields: index<readonly KeyPart[], undefined, Stored>(({ model, fields }) =>
+      Object.entries(fields).map(([field, value]) => {
+        const key = keyOf(value)
+        return key && { key: [model, field, ...key] }
+      }),
+    ),
+    unique: unique<string, undefined, Stored>(({ model, fields, unique }) =>
+      unique.map((group) => ({
+        key: digest(JSON.stringify([model, group, group.map((field) => fields[field])])),
+      })),
+    ),
+  }
+  override state: Stored<Own> = {
+    model: '',
+    fields: {} as Own,
+    unique: [],
+    expires: false,
+    incarnation: '',
+    revision: 0,
+  }
+
+  /** @internal */
+  check(expected: Expected): void {
+    if (!this.#is(expected)) throw conflict()
+  }
+
+  /** @internal Creates, changes or deletes the record. */
+  replace(expected: Expected, next: Stored | undefined): void {
+    this.check(expected) // [auth-commit-checks]
+    if (next === undefined) this.context.deleteSelf()
+    else this.#store(next)
+  }
+
+  /** @internal Changes the present values, so that many requests can count in one record without a conflict. */
+  patch(expected: Expected, patch: Patch, defaults: Fields): Stored {
+    this.check(expected)
+    const before = snapshot(this.state) as Stored
+    this.#store({ ...before, fields: patched({ ...defaults, ...before.fields }, patch) })
+    return this.state
+  }
+
+  /** @internal A deletion that may come late, or twice. */
+  discard(incarnation: string): void {
+    if (this.state.incarnation === incarnation || this.state.incarnation === '') this.context.deleteSelf()
+  }
+
+  #is({ incarnation, revision = this.state.revision, where = [] }: Expected): boolean {
+    const { state } = this
+    return state.incarnation === incarnation && state.revision === revision && matches(state.fields, where)
+  }
+
+  #store(next: Stored): void {
+    this.state = { ...next, fields: next.fields as Own, revision: this.state.revision + 1 }
+    const { expiresAt } = next.fields
+    const leftMs = next.expires && expiresAt instanceof Date ? expiresAt.getTime() - Date.now() : Number.NaN
+    if (Number.isNaN(leftMs)) this.schedule.cancel('expiry')
+    else
+      this.schedule
+        .with({ id: 'expiry' })
+        .after(Math.max(leftMs, 0) + GRACE_MS, this.discard, next.incarnation)
+  }
+}
+
+/** The fields of a user. Those of plugins and of `additionalFields` are there if they were written. */
+export interface AuthUserFields {
+  readonly name: string
+  readonly email: string
+  readonly emailVerified: boolean
+  readonly image?: string | null
+  readonly createdAt: Date
+  readonly updatedAt: Date
+  readonly [field: string]: unknown
+}
+
+/**
+ * A user of Better Auth, whose ID is the actor's name. Read it with `states(AuthUser, ids)`, also in a live query, or follow
+ * its changes with a consumer. Change it only through Better Auth.
+ */
+export class AuthUser extends AuthRecord<AuthUserFields> {}
+
+/** Numbers the records of one model, for `generateId: 'serial'`. */
+export class AuthSequence extends Actor<{ last: number }> {
+  override state = { last: 0 }
+  /** @internal */
+  next(): number {
+    return ++this.state.last
+  }
+}
+
+/** The classes that `meshAdapter` needs, whichever plugins you use: `actors: { ...authActors, Room }`. */
+export const authActors = { AuthUser, AuthRecord, AuthSequence }

@@ -1,0 +1,12 @@
+// actor-mesh/better-auth: keeps the users, sessions and other records of Better Auth in the mesh (ADR 0086).
+//
+//   import { authActors, meshAdapter } from 'actor-mesh/better-auth'
+//
+//   const node = await createNode({ dataDir: './data', actors: { ...authActors } })
+//   const auth = betterAuth({ database: meshAdapter(node), emailAndPassword: { enabled: true } })
+
+/** @internal Left out of the declarations. */
+import '#node-version'
+
+export { AuthUser, type AuthUserFields, authActors } from './actors.ts'
+export { meshAdapter } from './adapter.ts'
