@@ -168,7 +168,7 @@ const RUNNING: MigrationStatus = {
   unfit: [],
 }
 
-test('a long migration shows its progress, is ordered once, and counts the failures that it cannot name', async () => {
+test('a long migration shows its progress, is requested once, and counts the failures that it cannot name', async () => {
   const node = await fakeNode()
   node.currentMigrations = [RUNNING]
   const run = startCli(['migrate', 'Account', '--to', '1', '--yes', '--data-dir', node.dataDir])

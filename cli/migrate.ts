@@ -64,9 +64,13 @@ export const migrateCommand: CommandSpec = {
 
 async function follow(run: Run, control: ControlClient, type: string): Promise<MigrationStatus> {
   const { to, json } = run.options<Options>()
-  // Only the first request gives the order. Otherwise two commands with different versions would take turns for ever.
-  for (let said = '', order = to; ; order = undefined) {
-    const { hasEnded, status } = await control.send('POST /v1/migrate', { type, to: order, waitMs: LOOK_MS })
+  // Only the first request names the version. Otherwise two commands with different versions would take turns for ever.
+  for (let said = '', requested = to; ; requested = undefined) {
+    const { hasEnded, status } = await control.send('POST /v1/migrate', {
+      type,
+      to: requested,
+      waitMs: LOOK_MS,
+    })
     if (status === undefined) continue
     if (to !== undefined && status.version !== to && (hasEnded || status.isDowngrade))
       throw new ControlError({

@@ -203,7 +203,7 @@ test('a restore interrupts an alarm that hangs on the present state, and the ala
   expect([await at.tokens(from, 'a'), badStarts]).toEqual([['good', 'rung'], 1])
 })
 
-test('[order-is-a-record] a restore takes effect once, although its answer is lost and the actor still cannot start', async () => {
+test('[admin-call-is-a-record] a restore takes effect once, although its answer is lost and the actor still cannot start', async () => {
   const { at, runtime, kill } = await spoiled('throw')
   await kill()
   const ref = runtime.ref('Ledger', 'a')
@@ -248,7 +248,7 @@ function dawdling() {
   return { Dawdling, goOn: goOn.resolve }
 }
 
-test('[order-is-a-record] a restore that waited for a start is left to the object, also while it waits for its turn there', async () => {
+test('[admin-call-is-a-record] a restore that waited for a start is left to the object, also while it waits for its turn there', async () => {
   const { Dawdling, goOn } = dawdling()
   const { at, from, ref } = await spoiled('odd', Dawdling, IDLE_MS)
   await asleep(at)

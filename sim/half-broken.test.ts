@@ -237,7 +237,7 @@ test.each([
   },
 )
 
-test('a host gets the order to move its actor, but cannot answer the head: the actor stays', async () => {
+test('a host is told to move its actor, but cannot answer the head: the actor stays', async () => {
   const at = await meshOf(6)
   const owner = someone(at, 'other')
   await at.place(owner, owner, 'first')

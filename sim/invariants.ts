@@ -32,7 +32,7 @@ export class Invariants {
   readonly #pointers = new Map<StoreId, Pointer>()
   readonly #ended = new Set<LogKey>()
   readonly #assignments = new Assignments((text) => this.#fail(text))
-  /** Acknowledged lengths by store and log. For a log that was abandoned in good order: its length at that time. */
+  /** Acknowledged lengths by store and log. For a log that was abandoned gracefully: its length at that time. */
   readonly #acknowledged = new Map<StoreId, Map<LogKey, number>>()
   readonly #lost = new Map<
     StoreId,

@@ -113,7 +113,7 @@ test('a peer that has left is no longer searched for, once it is forgotten', asy
   await mesh.until('it is back', () => stored().every((addresses) => addresses!.length > 0))
 })
 
-test('a leave in good order passes the registry on', async () => {
+test('a graceful leave passes the registry on', async () => {
   const { mesh, ids } = await started(5, 6)
   const journal = await mesh.await(mesh.peers.get(ids[0]!)!.driver.journal(three))
   await mesh.await(journal.append(new Uint8Array([1])))

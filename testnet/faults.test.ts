@@ -137,7 +137,7 @@ test('the whole mesh is killed at once and started again', async () => {
   await expectTokens(net, ['before', 'after'], 1)
 })
 
-test('the whole mesh is stopped in good order and started again', async () => {
+test('the whole mesh is stopped gracefully and started again', async () => {
   const net = await createTestnet(3, { teardown: onTestFinished })
   await addToAll(net, 'before', running(net))
   for (const { index } of net.peers) await net.stop(index)

@@ -247,7 +247,7 @@ export class Testnet {
   expel = (by: number, index: number): Promise<undefined> =>
     this.peer(by).request('expel', { peer: this.peer(index).peerId ?? '' })
 
-  /** Ends a peer in good order, as for a restart of its machine. It hands nothing over, and its disk stays. */
+  /** Ends a peer gracefully, as for a restart of its machine. It hands nothing over, and its disk stays. */
   stop = async (index: number): Promise<void> => void (await this.peer(index).stop('close'))
   /** Makes a peer hand its actors over, leave, and end. */
   leave = async (index: number): Promise<void> => void (await this.peer(index).stop('leave'))

@@ -108,8 +108,8 @@ export class Leadership {
   renew(): void {
     this.#candidate.campaign('consent')
   }
-  rescue(order: Parameters<Rescue['begin']>[0]): void {
-    this.#rescue.begin(order)
+  rescue(request: Parameters<Rescue['begin']>[0]): void {
+    this.#rescue.begin(request)
   }
   keepJournals(reader: Parameters<Reconciler['keepJournals']>[0]): void {
     this.#reconciler.keepJournals(reader)

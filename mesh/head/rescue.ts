@@ -44,17 +44,17 @@ interface Found extends RegistryCopy {
   readonly follower: boolean
 }
 
-interface Order {
+interface RescueRequest {
   readonly token: number
   readonly acceptLoss: boolean
 }
 
 type State =
   | { readonly kind: 'idle' }
-  | { readonly kind: 'asking'; readonly order: Order; readonly answers: Map<PeerId, Survey> }
+  | { readonly kind: 'asking'; readonly request: RescueRequest; readonly answers: Map<PeerId, Survey> }
   | {
       readonly kind: 'reading'
-      readonly order: Order
+      readonly request: RescueRequest
       readonly answers: ReadonlyMap<PeerId, Survey>
       readonly account: RescueAccount
       /** First the registry, then the journals. */
@@ -62,12 +62,17 @@ type State =
     }
   | {
       readonly kind: 'writing'
-      readonly order: Order
+      readonly request: RescueRequest
       readonly account: RescueAccount
       readonly table: RegistryTable
       readonly next: NextLog
     }
-  | { readonly kind: 'storing'; readonly order: Order; readonly account: RescueAccount; readonly log: LogKey }
+  | {
+      readonly kind: 'storing'
+      readonly request: RescueRequest
+      readonly account: RescueAccount
+      readonly log: LogKey
+    }
 
 export interface RescueDelegate {
   /** This peer continues as a new boot, because no boot survives a rescue. */
@@ -112,22 +117,22 @@ export class Rescue {
   }
 
   /** Without `acceptLoss`, only finds out what a rescue would do. */
-  begin(order: Order): void {
+  begin(request: RescueRequest): void {
     if (this.active)
-      return this.#answer(order, {
+      return this.#answer(request, {
         ok: false,
         why: 'busy',
         detail: 'this peer is already carrying out a rescue. Wait for its end',
       })
     if (!this.#pointers.current)
-      return this.#answer(order, {
+      return this.#answer(request, {
         ok: false,
         why: 'nothing-found',
         detail: 'this peer has never been in a mesh, so there is nothing to rescue',
       })
     // Such a store would never acknowledge the new log [copied-store-needs-all].
     if (this.#env.copied === 'torn')
-      return this.#answer(order, {
+      return this.#answer(request, {
         ok: false,
         why: 'failed',
         detail:
@@ -136,7 +141,7 @@ export class Rescue {
     this.#id++
     this.#slow.clear()
     this.#parts.clear()
-    this.#become({ kind: 'asking', order, answers: new Map() })
+    this.#become({ kind: 'asking', request, answers: new Map() })
     this.#ask()
   }
 
@@ -146,7 +151,7 @@ export class Rescue {
     if (state.kind === 'idle') return
     if (state.kind === 'storing' && this.#pointers.current?.key === state.log) {
       this.#state = { kind: 'idle' }
-      return this.#answer(state.order, { ok: true, done: true, account: state.account }) // [rescue-done-when-synced]
+      return this.#answer(state.request, { ok: true, done: true, account: state.account }) // [rescue-done-when-synced]
     }
     this.#refuse('not-needed', 'the registry has a new head')
   }
@@ -160,7 +165,7 @@ export class Rescue {
       store: this.#env.store,
       term: pointer?.term ?? -1,
       hearsHead: this.#delegate.hearsHead(),
-      rescuing: this.#state.kind !== 'idle' && this.#state.order.acceptLoss,
+      rescuing: this.#state.kind !== 'idle' && this.#state.request.acceptLoss,
       damaged: this.#isDamaged(),
       copies: this.#stored(),
       journals: this.#journals(),
@@ -227,7 +232,7 @@ export class Rescue {
     this.#choose(state)
   }
 
-  #choose({ order, answers }: State & { kind: 'asking' | 'reading' }): void {
+  #choose({ request, answers }: State & { kind: 'asking' | 'reading' }): void {
     const pointer = this.#pointers.current!
     const found = this.#best(answers)
     if (!found)
@@ -245,8 +250,8 @@ export class Rescue {
       replicas: pointer.replicas.map(({ peer }) => peer),
       missing: pointer.replicas.filter(({ store }) => !present.has(store)).map(({ peer }) => peer),
     }
-    if (order.acceptLoss) return this.#read(order, answers, account, found)
-    this.#answer(order, { ok: true, done: false, account })
+    if (request.acceptLoss) return this.#read(request, answers, account, found)
+    this.#answer(request, { ok: true, done: false, account })
     this.#state = { kind: 'idle' }
   }
 
@@ -335,7 +340,7 @@ export class Rescue {
   }
 
   #read(
-    order: Order,
+    request: RescueRequest,
     answers: ReadonlyMap<PeerId, Survey>,
     account: RescueAccount,
     { log, length, holder, follower }: Found,
@@ -347,7 +352,7 @@ export class Rescue {
     }
     const done = (blocks: readonly Uint8Array[]) => {
       const table = this.#follower.replay(log, blocks)
-      return table ? this.#search(order, answers, account, table) : failed()
+      return table ? this.#search(request, answers, account, table) : failed()
     }
     if (follower) return done(this.#follower.blocks)
     const reading = new LogReading(this.#env, {
@@ -362,11 +367,11 @@ export class Rescue {
       done,
       failed,
     })
-    this.#become({ kind: 'reading', order, answers, account, reading })
+    this.#become({ kind: 'reading', request, answers, account, reading })
   }
 
   #search(
-    order: Order,
+    request: RescueRequest,
     answers: ReadonlyMap<PeerId, Survey>,
     account: RescueAccount,
     table: RegistryTable,
@@ -379,13 +384,18 @@ export class Rescue {
       progressed: () => {
         this.#since = this.#env.now
       },
-      done: (found) => this.#rescue(order, account, table, found),
+      done: (found) => this.#rescue(request, account, table, found),
     })
-    this.#become({ kind: 'reading', order, answers, account, reading })
+    this.#become({ kind: 'reading', request, answers, account, reading })
     reading.next()
   }
 
-  #rescue(order: Order, account: RescueAccount, table: RegistryTable, found: readonly FoundJournal[]): void {
+  #rescue(
+    request: RescueRequest,
+    account: RescueAccount,
+    table: RegistryTable,
+    found: readonly FoundJournal[],
+  ): void {
     const env = this.#env
     const pointer = this.#pointers.current!
     const cause = `the registry lost the majority of its replicas. It was rescued from the copy of ${account.holder}, up to record ${account.records} of term ${account.term}. Later changes are lost, unless a remaining journal has them`
@@ -393,14 +403,14 @@ export class Rescue {
     addFoundJournals(table, found, env.boot) // this boot ends now
     this.#delegate.fence()
     rescueRegistry(table, { generation: this.#generation(pointer), boot: env.boot, at: env.wall, cause })
-    this.#write(order, account, table)
+    this.#write(request, account, table)
   }
 
   #generation(pointer: Pointer): number {
     return pointer.rescues.length + 1
   }
 
-  #write(order: Order, account: RescueAccount, table: RegistryTable): void {
+  #write(request: RescueRequest, account: RescueAccount, table: RegistryTable): void {
     const pointer = this.#pointers.current!
     const again = (slow: readonly StoreId[]) => {
       const state = this.#state
@@ -413,22 +423,25 @@ export class Rescue {
       parent: null,
       lineage: lineageAfter(this.#env.door, pointer, this.#longest),
       holds: (log, term, then) => this.#delegate.holds(log, term, then),
-      ready: (successor, length) => this.#done(order, account, successor, length),
+      ready: (successor, length) => this.#done(request, account, successor, length),
       failed: again,
     })
-    this.#become({ kind: 'writing', order, account, table, next })
+    this.#become({ kind: 'writing', request, account, table, next })
   }
 
   /** Leaves out replicas that do not answer. This peer's own store always answers. */
-  #writeAgain({ order, account, table, next }: State & { kind: 'writing' }, slow: readonly StoreId[]): void {
+  #writeAgain(
+    { request, account, table, next }: State & { kind: 'writing' },
+    slow: readonly StoreId[],
+  ): void {
     next.stop()
     for (const store of slow) if (store !== this.#env.store) this.#slow.add(store)
-    this.#write(order, account, table)
+    this.#write(request, account, table)
   }
 
-  #done(order: Order, account: RescueAccount, successor: Successor, length: number): void {
+  #done(request: RescueRequest, account: RescueAccount, successor: Successor, length: number): void {
     const { meshId, rescues } = this.#pointers.current!
-    this.#become({ kind: 'storing', order, account, log: successor.key })
+    this.#become({ kind: 'storing', request, account, log: successor.key })
     this.#delegate.chosen({ ...successor, meshId, rescues: [...rescues, successor.key] }, length)
   }
 
@@ -438,10 +451,10 @@ export class Rescue {
     if (state.kind === 'reading') state.reading.stop()
     else if (state.kind === 'writing') state.next.stop()
     this.#state = { kind: 'idle' }
-    this.#answer(state.order, { ok: false, why, detail })
+    this.#answer(state.request, { ok: false, why, detail })
   }
 
-  #answer({ token }: Order, result: RescueResult): void {
+  #answer({ token }: RescueRequest, result: RescueResult): void {
     this.#env.emit({ type: 'rescued', token, result })
   }
 }

@@ -170,7 +170,7 @@ export interface Notice {
 }
 
 /** `stop`: a deletion that keeps the name. `kill`: a restart by force. */
-export interface AuditedOrder {
+export interface AuditedCall {
   readonly action: 'delete' | 'stop' | 'kill'
   readonly actor: ActorKey
   /** The peer at which the chain of calls began, or the owner if an alarm or a send began it. */
@@ -481,8 +481,8 @@ export type Command =
       readonly kind: 'counted'
       readonly shards: readonly { readonly shard: ActorKey; readonly tally: Tally }[]
     }
-  /** Changes nothing. An owner is about to carry out these orders, and every peer logs that. */
-  | { readonly kind: 'audit'; readonly orders: readonly AuditedOrder[] }
+  /** Changes nothing. An owner is about to carry out these admin calls, and every peer logs that. */
+  | { readonly kind: 'audit'; readonly orders: readonly AuditedCall[] }
   /** Digests of deleted actors that have delivered all their sends. */
   | { readonly kind: 'ended'; readonly senders: readonly string[] }
   | {

@@ -36,7 +36,7 @@ import { isOver } from './activation/callers.ts'
 import { Culprits } from './activation/culprits.ts'
 import { Directory } from './admin/directory.ts'
 import { importActor } from './admin/import.ts'
-import { order } from './admin/lifecycle.ts'
+import { adminCall } from './admin/lifecycle.ts'
 import { OpenWorkflows } from './admin/open-workflows.ts'
 import { type ArchiveInit, Archiver } from './archive/archiver.ts'
 import { Backups } from './backup/backup.ts'
@@ -330,7 +330,7 @@ export class Runtime {
     this.backups = new Backups({
       ...parts,
       target: (...actor) => this.#appTarget(...actor),
-      remove: (target, keepName) => this.#order(target, DELETE, { keepName }),
+      remove: (target, keepName) => this.#adminCall(target, DELETE, { keepName }),
       openArchive: (at) => this.archiver.open(at),
     })
     const firstActors = async (type: string, limit: number) => {
@@ -361,7 +361,7 @@ export class Runtime {
       checkConsumers(init.consumers ?? {}, this.#types),
     )
     this.#daemons = new Daemons(parts, (type) =>
-      this.#order(this.#target(type, mesh.self), CREATE, { timeoutMs: DAEMON_MS }),
+      this.#adminCall(this.#target(type, mesh.self), CREATE, { timeoutMs: DAEMON_MS }),
     )
     const { maxBytes } = limits
     const { startThread = startWorkers(clock) } = init
@@ -517,27 +517,31 @@ export class Runtime {
         'all actors of a type have the options of its class. For other ones, make a subclass with its own static options',
       )
     checkNames(options, { init: true }, 'options')
-    await this.#order(this.#appTarget(type, name, options.init ?? []), CREATE, { force: true })
+    await this.#adminCall(this.#appTarget(type, name, options.init ?? []), CREATE, { force: true })
   }
 
   /** Gives an actor a new object with its state, also a halted one. */
   async restart(type: string | ActorClass, name: string, how: RestartOptions & Patience = {}): Promise<void> {
-    await this.#order(this.#target(type, name), RESTART, how)
+    await this.#adminCall(this.#target(type, name), RESTART, how)
   }
 
   /** Resolves when the actor's tombstone is durable. */
   async delete(type: string | ActorClass, name: string, how: DeleteOptions & Patience = {}): Promise<void> {
-    await this.#order(this.#appTarget(type, name), DELETE, how)
+    await this.#adminCall(this.#appTarget(type, name), DELETE, how)
   }
 
   async import(type: string | ActorClass, actor: ImportedActor, options: ImportOptions): Promise<boolean> {
     const target = this.#appTarget(type, actor?.name)
-    const remove = () => this.#order(target, DELETE, {})
+    const remove = () => this.#adminCall(target, DELETE, {})
     return importActor({ ...this.#parts, directory: this.directory, remove }, target, actor, options)
   }
 
-  #order(target: Target, method: Parameters<typeof order>[3], how: DeleteOptions & Patience): Promise<void> {
-    return order(this.#parts, this.deadLetters, target, method, how)
+  #adminCall(
+    target: Target,
+    method: Parameters<typeof adminCall>[3],
+    how: DeleteOptions & Patience,
+  ): Promise<void> {
+    return adminCall(this.#parts, this.deadLetters, target, method, how)
   }
 
   /** Number of shards that the registry gives to this boot, for placement. */
@@ -603,7 +607,7 @@ export class Runtime {
     await this.#until(() => !this.#hosting.host.isRunning, withinMs)
   }
 
-  /** Ends the actors here in good order, within a few seconds. The registry keeps them at this host. Must be followed by `close`. */
+  /** Ends the actors here gracefully, within a few seconds. The registry keeps them at this host. Must be followed by `close`. */
   async finish(reason: DeactivateReason): Promise<void> {
     this.consumers.stop()
     if (!this.#closed) await this.#hosting.host.close(reason)

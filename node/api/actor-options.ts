@@ -7,7 +7,7 @@
  * - `{ everyMs, everyCalls }`, one of them or both: calls are answered at once, and written together after this time or
  *   this many calls. If the host is lost, so are the calls that it had not written. If the replicas are slow or out of
  *   reach, that can be twice as many, or all calls of twice this time. Beyond that, callers wait.
- * - `'manual'`: at `await this.checkpoint()`, and before the actor is passivated, moves or stops in good order. If the
+ * - `'manual'`: at `await this.checkpoint()`, and before the actor is passivated, moves or stops gracefully. If the
  *   host is lost, so are all calls since then.
  *
  * Only the caller can know of a lost call. A call that calls another actor, sends or schedules is written, with all

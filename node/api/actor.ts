@@ -72,7 +72,7 @@ export abstract class Actor<State extends object = {}, Present = unknown> {
   protected onActivate?(restored: boolean): void | Promise<void>
 
   /**
-   * Runs before the actor leaves memory in good order, when no call is running; for at most five seconds. Its changes
+   * Runs before the actor leaves memory gracefully, when no call is running; for at most five seconds. Its changes
    * to `state` are stored. It does not run after a crash or a kill, or when the host was cut off.
    */
   protected onDeactivate?(reason: DeactivateReason): void | Promise<void>

@@ -640,7 +640,7 @@ export interface MeshNode {
   /** The consumers that any host declares, by name, each as its host sees it. Rejects with ROLE_TOO_LOW below the role `host`. */
   consumers(): Promise<readonly ConsumerStatus[]>
   /**
-   * Has a consumer begin anew: its `reset` runs, and it gets all states again. Resolves when that order is durable. Rejects
+   * Has a consumer begin anew: its `reset` runs, and it gets all states again. Resolves when that request is durable. Rejects
    * like a call, and with BAD_INPUT if no host declares it.
    */
   resetConsumer(name: string): Promise<void>

@@ -34,23 +34,23 @@ export class ByteSemaphore {
   }
 
   #enqueue(waiting: Waiting): void {
-    const order = Math.clz32(waiting.bytes)
-    const queue = this.#queues.get(order) ?? new Fifo()
+    const sizeClass = Math.clz32(waiting.bytes)
+    const queue = this.#queues.get(sizeClass) ?? new Fifo()
     queue.push(waiting)
-    this.#queues.set(order, queue)
+    this.#queues.set(sizeClass, queue)
   }
 
   /** [sizes-take-turns]. A turn lasts until the room is taken. */
   #admit(): void {
-    for (const [order, queue] of this.#queues) {
+    for (const [sizeClass, queue] of this.#queues) {
       if (this.#bytes >= this.#mostBytes) return
       while (queue.size > 0 && this.#bytes < this.#mostBytes) {
         const { bytes, begin } = queue.shift()!
         this.#bytes += bytes
         begin()
       }
-      this.#queues.delete(order)
-      if (queue.size > 0) this.#queues.set(order, queue)
+      this.#queues.delete(sizeClass)
+      if (queue.size > 0) this.#queues.set(sizeClass, queue)
     }
   }
 }

@@ -23,7 +23,7 @@ const RESTORE_CHANCE = 0.25
 /** Enough for work that was quarantined because it ran on each host that crashed. */
 const END_MS = 180_000
 
-interface Order {
+interface Launch {
   readonly id: string
   readonly job: string
   readonly program: Program
@@ -78,7 +78,7 @@ class WorkflowsRun extends AppRun {
   async play(): Promise<void> {
     const { mesh } = this
     await this.begin()
-    const orders = JOBS.map((job, n): Order => {
+    const launches = JOBS.map((job, n): Launch => {
       const id = `w${n}`
       return {
         id,
@@ -87,23 +87,23 @@ class WorkflowsRun extends AppRun {
         isCancelled: this.random() < 0.4,
       }
     })
-    await mesh.await(Promise.all(orders.map((order) => this.#place(order))), END_MS)
+    await mesh.await(Promise.all(launches.map((launch) => this.#place(launch))), END_MS)
     await mesh.until(
       'each workflow has got to its last step',
-      () => this.#witness.ended.size === orders.length && this.#fault === undefined,
+      () => this.#witness.ended.size === launches.length && this.#fault === undefined,
       END_MS,
     )
     this.#faultsLeft = 0
-    await mesh.await(this.#check(orders), 2 * END_MS)
+    await mesh.await(this.#check(launches), 2 * END_MS)
   }
 
   wrong(): readonly string[] {
     return [...this.mesh.failures, ...this.#witness.wrong]
   }
 
-  async #place(order: Order): Promise<void> {
-    const { id, job, program, isCancelled } = order
-    this.say(JSON.stringify(order))
+  async #place(launch: Launch): Promise<void> {
+    const { id, job, program, isCancelled } = launch
+    this.say(JSON.stringify(launch))
     await this.call('Job', job, 'begin', id, program)
     this.#begun++
     // A cancellation during a fault meets attempts that were interrupted.
@@ -146,13 +146,13 @@ class WorkflowsRun extends AppRun {
   }
 
   /** Sends, dead letters and calls that the mesh finishes may still be on their way, so only a lasting mismatch fails. */
-  async #check(orders: readonly Order[]): Promise<void> {
+  async #check(launches: readonly Launch[]): Promise<void> {
     let problems: readonly string[] = []
     for (let ms = 200; ms < END_MS / 2; ms *= 2) {
       await this.pause(ms)
       problems = [
         ...(await this.#wrongMoney()),
-        ...(await Promise.all(orders.map((order) => this.#wrongEnd(order)))).flat(),
+        ...(await Promise.all(launches.map((launch) => this.#wrongEnd(launch)))).flat(),
       ]
       if (problems.length === 0) return
     }
@@ -175,7 +175,7 @@ class WorkflowsRun extends AppRun {
     })
   }
 
-  async #wrongEnd({ id, job, program, isCancelled }: Order): Promise<readonly string[]> {
+  async #wrongEnd({ id, job, program, isCancelled }: Launch): Promise<readonly string[]> {
     const left = (await this.call<WorkflowStatus[]>('Job', job, 'list')).find((each) => each.id === id)
     if (left !== undefined) {
       if (!left.error?.endsWith('refused')) return [`${id} is ${left.error ?? left.status}`]

@@ -95,6 +95,6 @@ export interface TestMesh extends AsyncDisposable {
   partition(...peers: number[]): Promise<void>
   /** Ends all partitions. */
   heal(): Promise<void>
-  /** Closes all peers in good order, so `onDeactivate` runs. Open calls reject. Can be called again without effect. */
+  /** Closes all peers gracefully, so `onDeactivate` runs. Open calls reject. Can be called again without effect. */
   close(): Promise<void>
 }

@@ -19,7 +19,7 @@ import { diskFullAnswer, mayGrow, permitFor } from './full-disk.ts'
 import { type Job, TOO_LATE } from './jobs.ts'
 import { answerOfKey } from './keyed-calls.ts'
 import type { HostServices } from './services.ts'
-import { optionsOfOrder } from './system-calls.ts'
+import { optionsOfAdminCall } from './system-calls.ts'
 
 /** [only-creators-create] */
 export const mayCreate = (info: TypeInfo, { system, alarm, method, mustExist }: CallFrame): boolean =>
@@ -50,7 +50,7 @@ export function answerWithoutObject(
   const first = known?.answer ?? storedError(log, repeated)
   if (first !== undefined) return first // [repeat-outlives-actor]
   if (haltedBy !== '') return { kind: 'retry', why: haltedBy, isHalted: true }
-  const takesName = system && method === CREATE && optionsOfOrder(frame).force
+  const takesName = system && method === CREATE && optionsOfAdminCall(frame).force
   if ((log?.absence === 'stopped' || log?.absence === 'stopping') && !takesName)
     return refusal(wasStopped(actor))
   if (frame.alarm || ownSenderOf(frame) !== undefined) return refusal(recreated(actor))

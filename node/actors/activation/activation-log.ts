@@ -21,7 +21,7 @@ import type { ActorEntry } from '../type/actor-entry.ts'
 import { DELETE } from '../type/reserved.ts'
 import type { Jobs } from './jobs.ts'
 import type { HostServices } from './services.ts'
-import { optionsOfOrder } from './system-calls.ts'
+import { optionsOfAdminCall } from './system-calls.ts'
 
 /** Pauses between attempts to read a segment: a missing peer returns in seconds, or not for a long time. */
 const RETRY_FIRST_MS = 50
@@ -335,7 +335,7 @@ export class ActivationLog {
       ({ frame, arrivedAt, deadline }) =>
         frame.system &&
         frame.method === DELETE &&
-        optionsOfOrder(frame).force &&
+        optionsOfAdminCall(frame).force &&
         now - arrivedAt >= LAST_READ_MS &&
         now < deadline,
     )

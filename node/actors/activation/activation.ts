@@ -20,6 +20,7 @@ import { answerWithoutObject } from './absent.ts'
 import { ActivationLog, type ActivationLogInit } from './activation-log.ts'
 import { Activator } from './activator.ts'
 import type { RunDetails } from './activity.ts'
+import { carryOut } from './admin-calls.ts'
 import { rememberedAnswer } from './answered-calls.ts'
 import type { Branch } from './branch.ts'
 import { type Conversion, Converter } from './converter.ts'
@@ -27,13 +28,12 @@ import { haltedByBug } from './health.ts'
 import { type Job, Jobs, MOVING, tell } from './jobs.ts'
 import { ASLEEP, type Effect, type LifeEvent, next, type Phase, type Situation } from './life.ts'
 import type { LiveActor } from './live-actor.ts'
-import { carryOut } from './orders.ts'
 import { absenceOf, Outcomes } from './outcomes.ts'
 import type { HostServices } from './services.ts'
 import { expecting } from './suspects.ts'
-import { endOf, isOrder, optionsOfOrder } from './system-calls.ts'
+import { endOf, isAdminCall, optionsOfAdminCall } from './system-calls.ts'
 
-/** An order keeps its place among the calls for this long. Then it overtakes them, if the actor is broken. */
+/** An admin call keeps its place among the calls for this long. Then it overtakes them, if the actor is broken. */
 const OVERTAKE_MS = 1000
 /** A provisional actor waits this long for the repeat of its first call, if its class would keep it awake for ever. */
 const PROVISIONAL_MS = 30_000
@@ -49,7 +49,7 @@ export interface ActivationUse {
 const OUTGOING: ReadonlySet<Phase> = new Set(['stopping', 'saving', 'asleep', 'releasing', 'released'])
 
 /** In these, the task queue changes without an object, or none can start. */
-const UNATTENDED: ReadonlySet<Phase> = new Set(['ordering', 'ending', 'pausing', 'broken'])
+const UNATTENDED: ReadonlySet<Phase> = new Set(['administering', 'ending', 'pausing', 'broken'])
 
 export interface ActivationInit extends Pick<ActivationLogInit, 'find'> {
   readonly info: TypeInfo
@@ -95,7 +95,7 @@ export class Activation {
   #servedFrom: number | undefined
   /** It needs an object once the mesh is resumed [pause-forgets-nothing]. */
   #hasPausedWork = false
-  /** The order that comes before everything else in the mailbox, as long as it is there. */
+  /** The admin call that comes before everything else in the mailbox, as long as it is there. */
   #urgent: Job | undefined
   /** The answer for running calls if the object is killed. */
   #killed: Answer = MOVING
@@ -162,7 +162,7 @@ export class Activation {
     }
     if (jobs.attach(frame, reply)) return // [retry-joins-call]: a retry must not start the method again
     const live = this.#receiver
-    if (isOrder(frame)) return this.#receiveOrder(frame, reply)
+    if (isAdminCall(frame)) return this.#receiveAdminCall(frame, reply)
     if (live !== undefined) return live.receive(frame, reply)
     if (this.#life.phase === 'broken') return reply({ kind: 'retry', why: jobs.problem, isHalted: true })
     const job = jobs.add(
@@ -178,29 +178,29 @@ export class Activation {
     return this.#life.phase === 'serving' || this.#life.isLeaving ? this.#live : undefined
   }
 
-  #receiveOrder(frame: CallFrame, reply: Reply): void {
+  #receiveAdminCall(frame: CallFrame, reply: Reply): void {
     const { jobs } = this
     const live = this.#receiver
-    const isForced = optionsOfOrder(frame).force && rememberedAnswer(this.log.now, frame) === undefined
+    const isForced = optionsOfAdminCall(frame).force && rememberedAnswer(this.log.now, frame) === undefined
     if (live !== undefined && !isForced) live.receive(frame, reply)
     else {
       const job = jobs.add(frame, reply)!
       jobs.queue(job)
       if (isForced) return this.#overtake(job, 'kill')
-      if (jobs.queued === 1 || this.#cannotStart) return this.order(job)
+      if (jobs.queued === 1 || this.#cannotStart) return this.administer(job)
     }
-    this.#watchOrder(frame)
+    this.#watchAdminCall(frame)
   }
 
-  #watchOrder(frame: CallFrame): void {
+  #watchAdminCall(frame: CallFrame): void {
     this.#init.services.clock.setTimer(OVERTAKE_MS, () => {
       const job = this.jobs.find(frame.id)
       if (job?.isQueued !== true || this.#init.services.clock.now() > job.deadline) return
       const live = this.#live
       const isRestore = frame.method === RESTORE
-      if (live === undefined && (isRestore ? this.log.isLoaded : this.#cannotStart)) this.order(job)
+      if (live === undefined && (isRestore ? this.log.isLoaded : this.#cannotStart)) this.administer(job)
       else if (isRestore ? live?.mayHang : live?.isSpoiled) this.#overtake(job, 'kill')
-      else this.#watchOrder(frame)
+      else this.#watchAdminCall(frame)
     })
   }
 
@@ -209,12 +209,12 @@ export class Activation {
     return this.log.isLoaded && this.jobs.problem !== '' && this.#life.phase !== 'resolving'
   }
 
-  /** An order in the mailbox has its turn. */
-  order(job: Job): void {
-    this.#overtake(job, 'order')
+  /** An admin call in the mailbox has its turn. */
+  administer(job: Job): void {
+    this.#overtake(job, 'admin')
   }
 
-  #overtake(job: Job, event: 'order' | 'kill'): void {
+  #overtake(job: Job, event: 'admin' | 'kill'): void {
     const { method, actor } = job.frame
     this.#urgent = job
     // A retry would create the actor anew, and hang it again.
@@ -376,7 +376,7 @@ export class Activation {
     // A call that has called others has to be finished, whoever waits [enqueued-call-finishes].
     else if (living.absence === 'provisional' && living.taskQueue.callCount === 0) log = 'provisional'
     if (first === undefined) return { log, isSaved, mailbox: 'empty' }
-    if (isOrder(first.frame)) return { log, isSaved, mailbox: 'order' }
+    if (isAdminCall(first.frame)) return { log, isSaved, mailbox: 'admin' }
     return { log, isSaved, mailbox: this.log.isLoaded && this.#answerOf(first) ? 'answer' : 'call' }
   }
 
@@ -386,7 +386,7 @@ export class Activation {
   }
 
   #answerOf(job: Job): Answer | 'stand in' | undefined {
-    return isOrder(job.frame) ? undefined : answerWithoutObject(job, this.log.now, this.#init)
+    return isAdminCall(job.frame) ? undefined : answerWithoutObject(job, this.log.now, this.#init)
   }
 
   #perform(effect: Effect): void {
@@ -443,7 +443,7 @@ export class Activation {
         return this.#resolve()
       case 'answering':
         return this.#answer()
-      case 'ordering':
+      case 'administering':
         return carryOut(this.#first, { ...this.#init, log: this.log, jobs: this.jobs }, signal)
       case 'starting':
         invariant(this.#live === undefined, '[one-object]')
@@ -558,7 +558,7 @@ export class Activation {
     this.#servedFrom = live.log.sequence
     live.log.wakeAt = undefined
     live.serve()
-    this.#init.services.watches.of(this.entry.key)?.changed() // by a migration or an order
+    this.#init.services.watches.of(this.entry.key)?.changed() // by a migration or an admin call
     this.#tellWakers()
   }
 

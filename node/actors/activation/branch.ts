@@ -1,5 +1,5 @@
 // The part of one attempt at a transaction that is at one actor (transaction/coordinator.ts). A branch has the actor's turn
-// from its first call to its end, like one long method. That is the lock: other writes, alarms, turns of workflows, orders
+// from its first call to its end, like one long method. That is the lock: other writes, alarms, turns of workflows, admin calls
 // and moves all wait for it as they always do. The attempt's own calls run inside, one write at a time.
 //
 // - [reads-wait-for-outcome] Plain reads go on beside an open branch, and see the state before it. Once it votes, they wait:
@@ -55,7 +55,7 @@ import type { Job } from './jobs.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import type { OutputGate } from './output-gate.ts'
 import type { EndClaim } from './services.ts'
-import { endOf, optionsOfOrder } from './system-calls.ts'
+import { endOf, optionsOfAdminCall } from './system-calls.ts'
 import { Tentative } from './tentative.ts'
 
 /** No attempt needs a lock for longer. */
@@ -301,7 +301,7 @@ export class Branch {
     if (!exists && !mayRunUncreated && !(seesFirstState && frame.chain.includes(entry.key)))
       throw notFound(entry.key, info.creates, isDeleted)
     if (method === CREATE && exists) throw new BadInputError(`${entry.key} exists, so it can't be created`)
-    if (method === DELETE) tasks.push(['deleted', optionsOfOrder(frame).keepName])
+    if (method === DELETE) tasks.push(['deleted', optionsOfAdminCall(frame).keepName])
     return frame.system ? done(undefined) : undefined
   }
 

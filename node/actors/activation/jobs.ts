@@ -217,7 +217,7 @@ export class Jobs {
 
   /** Makes the job for a new call. Undefined if there was no room; then the call has been answered. */
   add(frame: CallFrame, reply: Reply, alarm?: AlarmEntry): Job | undefined {
-    // An order gets in although the calls of a broken actor have filled the mailbox.
+    // An admin call gets in although the calls of a broken actor have filled the mailbox.
     const isExempt = alarm !== undefined || isFromTaskQueue(frame.id) || frame.system === true
     const refused = isExempt ? undefined : this.#admit(frame)
     if (refused !== undefined) {

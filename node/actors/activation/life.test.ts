@@ -10,7 +10,7 @@ interface World {
   readonly hasObject: boolean
   /** What waits in the mailbox. A `write` may create the actor. */
   readonly call: 'none' | 'read' | 'write'
-  readonly order: 'none' | 'restart' | 'delete' | 'restore'
+  readonly adminCall: 'none' | 'restart' | 'delete' | 'restore'
   /** An alarm is due, and no object has heard of it. */
   readonly owesAlarm: boolean
   readonly owesCopy: boolean
@@ -19,21 +19,22 @@ interface World {
 
 type Move = readonly [LifeEvent, Partial<World>?]
 
-function situationOf({ log, isSaved, call, order }: World): Situation {
+function situationOf({ log, isSaved, call, adminCall }: World): Situation {
   const needsNoObject = log === 'halted' || (log === 'absent' && call === 'read')
-  const mailbox = order !== 'none' ? 'order' : call === 'none' ? 'empty' : needsNoObject ? 'answer' : 'call'
+  const mailbox =
+    adminCall !== 'none' ? 'admin' : call === 'none' ? 'empty' : needsNoObject ? 'answer' : 'call'
   return { log, isSaved, mailbox }
 }
 
 /** How the task of the phase can end, the usual way first. */
-function endsOfTask({ life, log, order }: World): readonly Move[] {
+function endsOfTask({ life, log, adminCall }: World): readonly Move[] {
   const written = (now: World['log']): Partial<World> => ({ log: now, isSaved: false })
-  const ordered =
-    order === 'restore' ? 'actor' : log === 'absent' ? log : order === 'delete' ? 'deleted' : 'actor'
+  const administered =
+    adminCall === 'restore' ? 'actor' : log === 'absent' ? log : adminCall === 'delete' ? 'deleted' : 'actor'
   const ends: Partial<Record<Phase, readonly Move[]>> = {
     loading: [['done']],
     answering: [['done', { call: 'none' }]],
-    ordering: [['done', log === 'deleted' ? {} : { ...written(ordered), order: 'none' }]],
+    administering: [['done', log === 'deleted' ? {} : { ...written(administered), adminCall: 'none' }]],
     starting: [
       ['done', { ...written(log === 'absent' ? 'provisional' : log), hasObject: true }],
       ['done', { ...written('deleted'), hasObject: true }],
@@ -44,7 +45,7 @@ function endsOfTask({ life, log, order }: World): readonly Move[] {
     ending: [['done', { log: 'absent', isSaved: true }]],
     saving: [['done', log === 'provisional' ? written('deleted') : { isSaved: true }]],
     releasing: [['done']],
-    broken: [['order', { order: 'restart' }]],
+    broken: [['admin', { adminCall: 'restart' }]],
   }
   return ends[life.phase] ?? []
 }
@@ -63,9 +64,9 @@ function movesOf(world: World): readonly Move[] {
     ['call', { call: 'write' }],
     ['due', { owesAlarm: true }],
     ['copy', { owesCopy: true }],
-    ...(['restart', 'delete', 'restore'] as const).flatMap((order): readonly Move[] => [
-      ['order', { order }],
-      ['kill', { order }],
+    ...(['restart', 'delete', 'restore'] as const).flatMap((adminCall): readonly Move[] => [
+      ['admin', { adminCall }],
+      ['kill', { adminCall }],
     ]),
     ['passivate'],
     ['leave'],
@@ -84,7 +85,7 @@ function after(before: World, [event, change]: Move): World {
   const { phase } = life
   world.life = life
   if (effects.includes('kill')) world.hasObject = false
-  if (effects.includes('redirect')) Object.assign(world, { call: 'none', order: 'none', owesCopy: false })
+  if (effects.includes('redirect')) Object.assign(world, { call: 'none', adminCall: 'none', owesCopy: false })
   if (effects.includes('copy')) {
     holds(
       !world.isCopying && phase !== 'loading' && !life.isLeaving,
@@ -95,8 +96,8 @@ function after(before: World, [event, change]: Move): World {
   if (phase === 'serving') world.call = 'none'
   if (phase === 'serving' || life.isLeaving || world.log !== 'actor') world.owesAlarm = false
 
-  const isEmpty = world.call === 'none' && world.order === 'none'
-  const mayCreate = world.log === 'absent' && (phase === 'starting' || phase === 'ordering')
+  const isEmpty = world.call === 'none' && world.adminCall === 'none'
+  const mayCreate = world.log === 'absent' && (phase === 'starting' || phase === 'administering')
   holds(phase === before.life.phase || effects.includes('enter'), 'each phase begins its task')
   holds(world.hasObject === (phase === 'serving' || phase === 'stopping'), '[one-object]')
   holds(
@@ -127,7 +128,7 @@ function explore(): readonly World[] {
     owesCopy: false,
     isCopying: false,
     call: 'none',
-    order: 'none',
+    adminCall: 'none',
   } as const
   const worlds = new Map<string, World>()
   const add = (world: World): unknown => worlds.set(JSON.stringify(world), world)
@@ -142,14 +143,14 @@ test('no order of events breaks a rule of the life, and every phase is reached',
   expect(new Set(explore().map(({ life }) => life.phase)).size).toBe(14)
 })
 
-test('after any order of events, the tasks come to rest with every call, order, alarm and copy served', () => {
+test('after any order of events, the tasks come to rest with every call, admin call, alarm and copy served', () => {
   const unserved = explore().filter((first) => {
     let world = first
     for (let steps = 0; steps < 20 && progressOf(world).length > 0; steps++)
       world = after(world, progressOf(world)[0]!)
-    const { call, order, owesAlarm, owesCopy, life } = world
+    const { call, adminCall, owesAlarm, owesCopy, life } = world
     const isStuck = progressOf(world).length > 0 || life.isLeaving !== (life.phase === 'released')
-    return isStuck || call !== 'none' || order !== 'none' || owesAlarm || owesCopy
+    return isStuck || call !== 'none' || adminCall !== 'none' || owesAlarm || owesCopy
   })
   expect(unserved.slice(0, 3)).toEqual([])
 })

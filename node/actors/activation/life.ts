@@ -6,11 +6,11 @@
 //
 //     asleep ─▶ loading ─▶ decide ─▶ starting ─▶ serving ─▶ stopping ─▶ decide
 //                            │          └───────────┴─▶ pausing ─▶ decide
-//                            ├─▶ resolving, answering, ordering, ending, saving, idle ─▶ decide
+//                            ├─▶ resolving, answering, administering, ending, saving, idle ─▶ decide
 //                            ├─▶ releasing ─▶ released
 //                            └─▶ asleep
 //
-// The "object" is the instance of the actor's class. An "order" is a restart, a deletion or a restore. One mailbox lasts
+// The "object" is the instance of the actor's class. An "admin call" is a restart, a deletion or a restore. One mailbox lasts
 // through all phases. So a call that arrives while the actor
 //
 // - falls asleep waits for `onDeactivate`, and then gets a new object;
@@ -37,8 +37,8 @@ export type Phase =
   | 'idle'
   /** Calls that cannot get an object are answered, because the actor is halted or does not exist. */
   | 'answering'
-  /** A restart, a deletion or a restore is recorded (orders.ts). */
-  | 'ordering'
+  /** A restart, a deletion or a restore is recorded (admin-calls.ts). */
+  | 'administering'
   /** One attempt to make an object: constructor, migration, `onActivate`. */
   | 'starting'
   /** A failure is counted, and the next attempt waits. */
@@ -53,7 +53,7 @@ export type Phase =
   /** Its last records under this owner are acknowledged. */
   | 'releasing'
   | 'released'
-  /** It is halted by a bug of the runtime, until an order comes or its shard moves. No record says so. */
+  /** It is halted by a bug of the runtime, until an admin call comes or its shard moves. No record says so. */
   | 'broken'
 
 export interface Life {
@@ -72,8 +72,8 @@ export type LifeEvent =
   | 'call'
   /** An alarm, a workflow or a watch needs the object. */
   | 'due'
-  /** An order is next in the mailbox. `kill` is an order that does not wait for running code. */
-  | 'order'
+  /** An admin call is next in the mailbox. `kill` is an admin call that does not wait for running code. */
+  | 'admin'
   | 'kill'
   /** The object has recorded the actor's end. */
   | 'deleted'
@@ -97,7 +97,7 @@ export interface Situation {
   /** `absent`: no record, or a tombstone. `provisional`: no call has succeeded yet. */
   readonly log: 'absent' | 'prepared' | 'provisional' | 'actor' | 'halted' | 'deleted'
   /** What comes next. `answer`: a call that gets its answer without an object. */
-  readonly mailbox: 'empty' | 'call' | 'answer' | 'order'
+  readonly mailbox: 'empty' | 'call' | 'answer' | 'admin'
   readonly isSaved: boolean
 }
 
@@ -129,7 +129,7 @@ function react(life: Life, event: LifeEvent, situation: Situation): Step {
   const { phase } = life
   if (event === 'evict') return enter({ ...life, isLeaving: true }, 'released', 'kill', 'redirect')
   if (life.isLeaving) return whileLeaving(life, event)
-  if (phase === 'broken' && (event === 'order' || event === 'kill')) return enter(life, 'loading')
+  if (phase === 'broken' && (event === 'admin' || event === 'kill')) return enter(life, 'loading')
   switch (event) {
     case 'broke':
       return enter({ ...life, isDue: true }, 'broken', 'kill') // [bug-halts-one-actor]
@@ -143,11 +143,11 @@ function react(life: Life, event: LifeEvent, situation: Situation): Step {
       return wake({ ...life, copy: 'none' }, situation)
     case 'kill':
       return phase === 'serving' || phase === 'stopping'
-        ? enter({ ...life, isDue: true }, 'ordering', 'kill')
-        : react(life, 'order', situation)
-    case 'order':
+        ? enter({ ...life, isDue: true }, 'administering', 'kill')
+        : react(life, 'admin', situation)
+    case 'admin':
       if (phase === 'serving') return enter({ ...life, isDue: true }, 'stopping')
-      // The order may be the remedy for a start that fails or hangs.
+      // The admin call may be the remedy for a start that fails or hangs.
       return phase === 'starting' || phase === 'pausing' ? decide(life, situation) : wake(life, situation)
     case 'deleted':
       return phase === 'serving' ? enter(life, 'stopping') : stay(life)
@@ -193,7 +193,7 @@ function decide(life: Life, { log, mailbox, isSaved }: Situation): Step {
   if (log === 'prepared') return enter(life, 'resolving') // [prepared-state-stays]
   if (log === 'deleted') return enter(life, 'ending', 'callbacks')
   if (log === 'absent' && life.copy !== 'none') return enter(life, 'idle') // [tombstone-before-next-life]
-  if (mailbox === 'order') return enter(life, 'ordering')
+  if (mailbox === 'admin') return enter(life, 'administering')
   if (mailbox === 'answer') return enter(life, 'answering')
   if (mailbox === 'call' || (life.isDue && log !== 'absent' && log !== 'halted'))
     return enter(life, 'starting')
@@ -205,7 +205,7 @@ function decide(life: Life, { log, mailbox, isSaved }: Situation): Step {
 
 function mayCopy({ copy, phase, isLeaving }: Life, situation: Situation): boolean {
   if (copy !== 'wanted' || isLeaving || phase === 'loading') return false
-  return (phase !== 'starting' && phase !== 'ordering') || situation.log !== 'absent' // [tombstone-before-next-life]
+  return (phase !== 'starting' && phase !== 'administering') || situation.log !== 'absent' // [tombstone-before-next-life]
 }
 
 const stay = (life: Life, ...effects: Effect[]): Step => ({ life, effects })

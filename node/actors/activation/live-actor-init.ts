@@ -21,8 +21,8 @@ export interface LiveActorInit {
   /** The activation's calls, which outlive this object. */
   readonly jobs: Jobs
   readonly delegate: {
-    /** An order has its turn, and is back in the mailbox. */
-    order(job: Job): void
+    /** An admin call has its turn, and is back in the mailbox. */
+    administer(job: Job): void
     /** The newest record ends the actor. */
     deleted(): void
     /** The log may have got a prepared entry, or lost it. */

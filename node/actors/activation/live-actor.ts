@@ -68,7 +68,7 @@ import { answerByKey, ifNoRoom } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { OutputGate, once } from './output-gate.ts'
 import { isSuspect, registerSuspect, workflowPoisonChecks } from './suspects.ts'
-import { endOf, isOrder } from './system-calls.ts'
+import { endOf, isAdminCall } from './system-calls.ts'
 import { Transactions } from './transactions.ts'
 import { runWatched, type WatchedParts } from './watched-run.ts'
 
@@ -378,7 +378,7 @@ export class LiveActor {
     this.taskQueue.stop()
     this.#knownEntered?.finisher.stop()
     this.#gate.stop()
-    this.#jobs.answerAll(answer, begun, isLost, ({ frame }) => isOrder(frame))
+    this.#jobs.answerAll(answer, begun, isLost, ({ frame }) => isAdminCall(frame))
     this.#knownTransactions?.stop()
     this.executor.notify(true)
     this.#returned?.()
@@ -615,7 +615,7 @@ export class LiveActor {
     const reply: Reply = (answer) => this.#jobs.answer(job, answer)
     if (this.#answersInTurn(job, reply)) return undefined
     const { frame } = job
-    if (isOrder(frame) && frame.method !== RESTORE) return void this.#makeWayFor(job)
+    if (isAdminCall(frame) && frame.method !== RESTORE) return void this.#makeWayFor(job)
     if (this.log.absence === 'provisional' && !frame.transaction && !this.#mayRunUncreated(frame)) {
       const answer = refusal(notFound(frame.actor, this.#init.info.creates))
       return void this.#gate.answer(answer, once(this.#gate.confirmed(this.log.sequence)), reply)
@@ -626,10 +626,10 @@ export class LiveActor {
     return undefined
   }
 
-  #makeWayFor(order: Job): void {
+  #makeWayFor(adminCall: Job): void {
     this.pause()
-    this.#jobs.queue(order)
-    this.#init.delegate.order(order)
+    this.#jobs.queue(adminCall)
+    this.#init.delegate.administer(adminCall)
   }
 
   /**
@@ -638,7 +638,7 @@ export class LiveActor {
    */
   #mayRunUncreated(frame: CallFrame): boolean {
     const { info } = this.#init
-    if (mayCreate(info, frame) || isOrder(frame)) return true
+    if (mayCreate(info, frame) || isAdminCall(frame)) return true
     if (frame.mustExist) return false
     return info.readOnly.has(frame.method) && (info.hasStandIns || frame.chain.includes(frame.actor))
   }

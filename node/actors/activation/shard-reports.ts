@@ -17,7 +17,7 @@ import { digestOfSender } from '../../../mesh/registry/ended-senders.ts'
 import { awaitsOlderClass } from '../../../mesh/registry/migrations.ts'
 import { MAX_NOTICES } from '../../../mesh/registry/shards.ts'
 import type {
-  AuditedOrder,
+  AuditedCall,
   Command,
   Deletion,
   Notice,
@@ -39,7 +39,7 @@ import { adviceForUnfit, clipped } from './health.ts'
 /** Counts of smaller shards are reported at once, because a lag would be noticed. Others go once a second. */
 const FEW_ACTORS = 8
 const COUNT_MS = 1000
-/** An order is answered after this time, even if `status()` does not show its effect yet. */
+/** An admin call is answered after this time, even if `status()` does not show its effect yet. */
 const PATIENCE_MS = 1000
 
 type Place = Pick<ActorEntry, 'key' | 'epoch'>
@@ -74,7 +74,7 @@ export class ShardReports {
   readonly #reasons = new Map<ActorKey, string>()
   readonly #notices: Batches<null, Notice & { readonly epoch: number }>
   readonly #senders: Batches<null, string>
-  readonly #orders: Batches<null, AuditedOrder>
+  readonly #audits: Batches<null, AuditedCall>
   readonly #versions: Batches<number, ShardEpoch>
   #isCounting = false
   #stopped = false
@@ -89,7 +89,7 @@ export class ShardReports {
     this.#boot = boot
     this.#counting = new Debounce(clock, COUNT_MS, () => void this.#tellCounts())
     this.#notices = new Batches(clock, (_, notices) => this.#tell({ kind: 'notice', boot, notices }), 0)
-    this.#orders = new Batches(clock, (_, orders) => this.#tell({ kind: 'audit', orders }), 0)
+    this.#audits = new Batches(clock, (_, calls) => this.#tell({ kind: 'audit', orders: calls }), 0)
     this.#versions = new Batches(clock, (version, shards) =>
       this.#tell({ kind: 'migrating', boot, version, shards }),
     )
@@ -98,7 +98,7 @@ export class ShardReports {
 
   stop(): void {
     this.#stopped = true
-    for (const part of [this.#counting, this.#notices, this.#orders, this.#senders, this.#versions])
+    for (const part of [this.#counting, this.#notices, this.#audits, this.#senders, this.#versions])
       part.stop()
   }
 
@@ -218,14 +218,14 @@ export class ShardReports {
     }
   }
 
-  /** Lets every peer log who gave the order. */
-  audit(action: AuditedOrder['action'], { actor, id: { caller } }: CallFrame): Promise<void> {
+  /** Lets every peer log who made the admin call. */
+  audit(action: AuditedCall['action'], { actor, id: { caller } }: CallFrame): Promise<void> {
     const by = peerOfBoot(isBoot(caller) ? caller : this.#boot)
-    return this.#briefly(this.#orders.add(null, { action, actor, by }))
+    return this.#briefly(this.#audits.add(null, { action, actor, by }))
   }
 
   /** An operator has restarted, restored or deleted the actor, so its quarantined work gets another chance. */
-  async ordered(actor: Place, log: ActorLog | undefined): Promise<void> {
+  async administered(actor: Place, log: ActorLog | undefined): Promise<void> {
     const { key, epoch } = actor
     const works = (this.#shardOf(actor)?.poisonChecks ?? [])
       .filter((poisonCheck) => poisonCheck.actor === key)

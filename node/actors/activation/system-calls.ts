@@ -1,6 +1,6 @@
 // System calls belong to the runtime: no class has a method for them, and no method can have such a name. They settle
 // like any other call, so each takes effect once. execution.ts runs those that an object can do in its turn, and
-// orders.ts the others.
+// admin-calls.ts the others.
 
 import { isBytes } from '../../../checkpoint/realms.ts'
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
@@ -28,12 +28,12 @@ import type { TypeInfo } from '../type/type-info.ts'
 import type { HostServices } from './services.ts'
 
 /** Whether the call works without an object. A deletion in a transaction needs one, like all its calls. */
-export const isOrder = ({ system, method, transaction }: CallFrame): boolean =>
+export const isAdminCall = ({ system, method, transaction }: CallFrame): boolean =>
   system === true &&
   transaction === undefined &&
   (method === RESTORE || method === IMPORT || method === RESTART || method === DELETE)
 
-export interface OrderOptions {
+export interface AdminCallOptions {
   readonly force: boolean
   readonly keepName: boolean
 }
@@ -49,8 +49,8 @@ function smallArgumentOf({ args }: CallFrame): unknown {
   }
 }
 
-export function optionsOfOrder(frame: CallFrame): OrderOptions {
-  const { force, keepName } = (smallArgumentOf(frame) ?? {}) as Partial<OrderOptions>
+export function optionsOfAdminCall(frame: CallFrame): AdminCallOptions {
+  const { force, keepName } = (smallArgumentOf(frame) ?? {}) as Partial<AdminCallOptions>
   return { force: force === true, keepName: keepName === true }
 }
 

@@ -1,4 +1,4 @@
-// Gives an actor a state that comes from outside, such as a line of `mesh export`. It is an order (activation/orders.ts), so
+// Gives an actor a state that comes from outside, such as a line of `mesh export`. It is an admin call (activation/admin-calls.ts), so
 // it needs no object, and repairs an actor that cannot start. The owner migrates the state, and checks it against the indexes.
 
 import { encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
@@ -36,7 +36,7 @@ export async function importActor(
       if (mayReplace) await remove()
       return mayReplace
     }
-    // The owner decides that, too. But an order would first end the object of a running actor.
+    // The owner decides that, too. But an admin call would first end the object of a running actor.
     if (!mayReplace && !isForwardedAgain() && (await directory.has(target.key))) return false
     await client.call(target, IMPORT, [wrapped(target.key, sent, cipher)], { maxRetries: -1 }, 'system')
     return true

@@ -1,5 +1,5 @@
 // Creates, restarts and deletes actors for an app. Each is a system call, which the actor's owner records in its log
-// (activation/orders.ts).
+// (activation/admin-calls.ts).
 
 import { isHashed, typeOfActor } from '../../../mesh/ids.ts'
 import { hostsOf } from '../../../mesh/registry/shards.ts'
@@ -7,7 +7,7 @@ import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { checkHost } from '../../driver/rights.ts'
-import type { OrderOptions } from '../activation/system-calls.ts'
+import type { AdminCallOptions } from '../activation/system-calls.ts'
 import { noSuchActor } from '../call/call-errors.ts'
 import { currentScope, refuseLateCall } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
@@ -16,10 +16,10 @@ import type { DeadLetters } from '../system/dead-letters.ts'
 import { cannotTakePart } from '../transaction/limits.ts'
 import { CREATE, DELETE, type RESTART } from '../type/reserved.ts'
 
-/** A short wait for the registry, so that `status()` shows the order's effect. The order itself needs no head. */
+/** A short wait for the registry, so that `status()` shows the admin call's effect. The call itself needs no head. */
 const CATCH_UP_MS = 1000
 
-export async function order(
+export async function adminCall(
   { mesh, client, logger }: RuntimeParts,
   deadLetters: DeadLetters,
   target: Target,
@@ -28,7 +28,7 @@ export async function order(
     timeoutMs,
     force = false,
     keepName = false,
-  }: Partial<OrderOptions> & { readonly timeoutMs?: number | undefined },
+  }: Partial<AdminCallOptions> & { readonly timeoutMs?: number | undefined },
 ): Promise<void> {
   const { key } = target
   checkHost(mesh, method === CREATE ? 'creating an actor without a call' : 'ending or restarting an actor')
@@ -72,7 +72,7 @@ export async function order(
       { maxRetries: -1, ...(timeoutMs && { timeoutMs }) },
       'system',
     )
-  // The actor is in this call chain, so awaiting the order would deadlock.
+  // The actor is in this call chain, so awaiting the admin call would deadlock.
   if (method !== CREATE && currentScope()?.chain.includes(key))
     return void outside(call).catch((err: unknown) =>
       logger.warn({ actor: key, err }, 'an actor could not end itself'),

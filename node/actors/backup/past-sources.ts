@@ -31,7 +31,7 @@ export class PastSources {
     this.#openArchive = openArchive
   }
 
-  /** A moment with every call of the type that was answered so far. All that this peer orders afterwards is beyond it. */
+  /** A moment with every call of the type that was answered so far. All that this peer requests afterwards is beyond it. */
   async present(type: string): Promise<PastActors> {
     const { mesh } = this.#parts
     const moment = await this.#patiently(async () => {

@@ -1,5 +1,5 @@
 // Takes a range of actors back to a time, while the mesh runs. It compares two moments, that one and the present, and gives
-// each actor that differs its earlier state as a new record (activation/orders.ts). So the present is a moment to go back to,
+// each actor that differs its earlier state as a new record (activation/admin-calls.ts). So the present is a moment to go back to,
 // and a restore that was cut short is simply made again.
 //
 // Ada has sent Bob five coins, and the moment is between the two records:
@@ -55,9 +55,9 @@ const BATCH = { first: 16, most: 4096, bytes: 16 * 1024 * 1024 }
 const PLAN_BYTES = 32 * 1024 * 1024
 /** About what a step takes besides its state. */
 const STEP_BYTES = 300
-/** Enough orders to fill the blocks of their journals. */
+/** Enough admin calls to fill the blocks of their journals. */
 const AT_ONCE = 128
-/** After so many orders in a row without an answer, the others would only wait for their time-outs, too. */
+/** After so many admin calls in a row without an answer, the others would only wait for their time-outs, too. */
 const MOST_UNANSWERED = 2 * AT_ONCE
 /** Each order of a swap names all actors of it. */
 const MOST_PARTNERS = 1000
@@ -391,7 +391,7 @@ class Restore {
     await inParallel(writes, AT_ONCE, async (write) => {
       parts.checkOpen()
       await parts.mesh.background.spend('backup', 1, 'sent' in write ? write.sent.state.length : 0)
-      const error = await this.#order(write, { partners })
+      const error = await this.#adminCall(write, { partners })
       if (error instanceof TakenError) return void this.#taken.set(write, error)
       this.#taken.delete(write)
       this.#count(error === undefined ? write : { kind: 'failed', name: write.name, error })
@@ -402,7 +402,7 @@ class Restore {
   }
 
   /** Resolves with its error, if it has one. */
-  async #order(write: Write, how: Pick<SentState, 'partners' | 'isTrial'>): Promise<unknown> {
+  async #adminCall(write: Write, how: Pick<SentState, 'partners' | 'isTrial'>): Promise<unknown> {
     const { client, cipher, remove } = this.#init.parts
     const target = this.#target(write.name)
     try {
@@ -426,7 +426,7 @@ class Restore {
     for (let group = [...this.#taken.keys()]; group.length > 1 && group.length <= MOST_PARTNERS; ) {
       const partners = group.map(({ name }) => name)
       const errors = await inParallel(group, AT_ONCE, (write) =>
-        this.#order(write, { partners, isTrial: true }),
+        this.#adminCall(write, { partners, isTrial: true }),
       )
       const fitting = group.filter((_, n) => errors[n] instanceof MeshError && errors[n].code === FITS)
       if (fitting.length === group.length) return this.#writeAll(group, partners)
@@ -470,7 +470,7 @@ class Restore {
 
 const UNANSWERED: ReadonlySet<string> = new Set(['CALL_TIMEOUT', 'ACTOR_UNAVAILABLE', 'MESH_UNAVAILABLE'])
 
-/** Throws BadInputError if no host could take the orders. */
+/** Throws BadInputError if no host could take the admin calls. */
 function versionOfHosts({ parts, type, options }: RestoreInit): number {
   const registry = parts.mesh.registry!
   const hosts = liveHostsOf(registry, type)

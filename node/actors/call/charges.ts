@@ -9,7 +9,7 @@
 //
 // - [payer-follows-work] Calls, sends, alarms and workflows inherit the payer of the work that makes them, and store it.
 //   So it outlasts sleep, moves and deployments.
-// - [queued-work-is-prepaid] Work is also charged when it is queued. Otherwise any amount could be ordered for later.
+// - [queued-work-is-prepaid] Work is also charged when it is queued. Otherwise any amount could be scheduled for later.
 //
 // A charge is sent once. One that is lost with a peer or a link is forgiven, because nothing but fairness depends on it.
 

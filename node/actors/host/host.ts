@@ -513,7 +513,7 @@ export class Host {
   }
 
   /**
-   * Ends the actors here in good order, within {@link CLOSE_MS}: running calls return, `onDeactivate` runs, and
+   * Ends the actors here gracefully, within {@link CLOSE_MS}: running calls return, `onDeactivate` runs, and
    * everything is written. The registry keeps the actors at this owner. Actors with that hook come
    * first, because they may call the others.
    */

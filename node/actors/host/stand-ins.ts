@@ -273,7 +273,12 @@ class StandIn {
       jobs,
       services,
       restored: false,
-      delegate: { order: () => {}, deleted: () => {}, preparedChanged: () => {}, delivered: async () => {} }, // [stand-in-only-reads]
+      delegate: {
+        administer: () => {},
+        deleted: () => {},
+        preparedChanged: () => {},
+        delivered: async () => {},
+      }, // [stand-in-only-reads]
       renew: () =>
         executor.renew(versionOf(log)).catch((error: unknown) => {
           failed('its object could not be made again')

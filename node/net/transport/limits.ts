@@ -111,7 +111,7 @@ export const MAX_DIAL_PATIENCE = 4
 export const NEGOTIATION_TIMEOUT_MS = 3_000
 /** A refused peer has this time to read the reason before its connection is closed. */
 export const FAREWELL_MS = 1_000
-/** Time to close a connection in good order. After that it is reset. */
+/** Time to close a connection gracefully. After that it is reset. */
 export const CLOSE_TIMEOUT_MS = 250
 /** Interval of the dials to peers that mDNS has found and that are not connected. */
 export const DISCOVERY_RETRY_MS = 10_000

@@ -46,7 +46,7 @@ import {
 import type { JournalCopy, MeshMessage, RegistryCopy, RelayedMessage } from '../../../mesh/messages.ts'
 import type {
   ActorWork,
-  AuditedOrder,
+  AuditedCall,
   Command,
   CommandResult,
   Deletion,
@@ -242,7 +242,7 @@ export const commands: Variants<Command, 'kind'> = {
   },
   audit: {
     orders: list(
-      object<AuditedOrder>({ action: oneOf('delete', 'stop', 'kill'), actor: singleActor, by: peer }),
+      object<AuditedCall>({ action: oneOf('delete', 'stop', 'kill'), actor: singleActor, by: peer }),
       MANY,
     ),
   },

@@ -123,7 +123,7 @@ describe('an invite', () => {
     await soon(() => expect(silent.network.connected()).toEqual([]))
   })
 
-  test('[admitted-before-commands]: a key that has not asked for admission gives no orders', async () => {
+  test('[admitted-before-commands]: a key that has not asked for admission gives no commands', async () => {
     const a = await start()
     const { network, boot } = await attackers.start({ trust: showing(parseSecret(secretOf(a))) })
     await network.connectTo(addressesOf(a))

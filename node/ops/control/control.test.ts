@@ -85,7 +85,7 @@ test('a call passes its arguments and returns a readable result', async () => {
   )
 })
 
-test('an order without a result is answered with an empty object', async () => {
+test('a request without a result is answered with an empty object', async () => {
   const { client } = await serve()
   expect(await client.send('POST /v1/delete', { type: 'Counter', name: 'visits' })).toEqual({})
 })
@@ -104,7 +104,7 @@ test('the client has the types of the table, and the server refuses the same bod
   expect(await Promise.all(refused.map(code))).toEqual(refused.map(() => 'BAD_INPUT'))
 })
 
-test('a slow order is reported while it waits, and a quick one never', async () => {
+test('a slow request is reported while it waits, and a quick one never', async () => {
   const dir = dataDir()
   const { node } = await serve(dir)
   const onSlow = vi.fn()

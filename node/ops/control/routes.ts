@@ -119,9 +119,9 @@ const operation = <R extends Readers, Answer>(
 const ANSWER_MS = 10_000
 /** The node's own deadline fires first and says more. */
 const afterCall = (timeoutMs = 30_000): number => timeoutMs + 5_000
-const ORDER_MS = afterCall()
-/** A look-up, and then an order. */
-const IMPORT_MS = 2 * ORDER_MS
+const CALL_MS = afterCall()
+/** A look-up, and then an admin call. */
+const IMPORT_MS = 2 * CALL_MS
 /** The hand-over of actors waits for other peers. */
 const LEAVE_MS = 60_000
 /** Every replica has time to answer, and then every boot is recovered. */
@@ -155,22 +155,22 @@ export const ROUTES = {
   'GET /v1/groups': operation({}, ANSWER_MS, (node) => node.groups()),
   'POST /v1/actors': operation(
     { type: optional(filled), prefix: optional(text()), after: optional(filled), limit: optional(positive) },
-    ORDER_MS,
+    CALL_MS,
     (node, query) => node.actors(query),
   ),
   'GET /v1/reports': operation({}, ANSWER_MS, (node) => node.reports()),
   'GET /v1/metrics': operation({}, ANSWER_MS, (node) => node.metrics()),
 
-  'POST /v1/index/status': operation(ofIndex, ORDER_MS, (node, { type, index }) =>
+  'POST /v1/index/status': operation(ofIndex, CALL_MS, (node, { type, index }) =>
     node.index(type, index).status(),
   ),
-  'POST /v1/index/count': operation(range, ORDER_MS, async (node, { type, index, ...keys }) => ({
+  'POST /v1/index/count': operation(range, CALL_MS, async (node, { type, index, ...keys }) => ({
     count: await node.index(type, index).count(rangeOf(keys)),
   })),
   /** Keys and `rows` are tagged JSON (tagged.ts). `columns` has the same for people. */
   'POST /v1/index/page': operation(
     { ...range, reverse: optional(flag), limit: optional(positive), after: optional(filled) },
-    ORDER_MS,
+    CALL_MS,
     async (node, { type, index, reverse, limit, after, ...keys }) => {
       const { rows, next } = await node.index(type, index).page({ ...rangeOf(keys), reverse, limit, after })
       const tagged = rows.map(({ name, key, value }) => ({
@@ -185,11 +185,11 @@ export const ROUTES = {
   'GET /v1/invites': operation({}, ANSWER_MS, (node) => node.invites()),
   'POST /v1/invite': operation(
     { role: optional(role), uses: optional(number), expiresInMs: optional(number) },
-    ORDER_MS,
+    CALL_MS,
     async (node, options, actors) => ({ invite: await node.invite(options), ...(actors && { actors }) }),
   ),
-  'POST /v1/withdraw': operation({ id: filled }, ORDER_MS, (node, { id }) => node.withdrawInvite(id)),
-  'POST /v1/rotate': operation({}, ORDER_MS, (node) => node.rotateSecret()),
+  'POST /v1/withdraw': operation({ id: filled }, CALL_MS, (node, { id }) => node.withdrawInvite(id)),
+  'POST /v1/rotate': operation({}, CALL_MS, (node) => node.rotateSecret()),
   'POST /v1/role': operation({ peer: filled, role }, GIVE_UP_MS, (node, asked) =>
     node.setRole(asked.peer, asked.role),
   ),
@@ -212,27 +212,25 @@ export const ROUTES = {
   ),
   'POST /v1/create': operation(
     { ...actor, init: list(anything) },
-    ORDER_MS,
+    CALL_MS,
     (node, { type, name, ...options }) => node.createActor(type, name, options),
   ),
   'POST /v1/restart': operation(
     { ...actor, force: optional(flag) },
-    ORDER_MS,
+    CALL_MS,
     (node, { type, name, ...options }) => node.restartActor(type, name, options),
   ),
-  'POST /v1/delete-type': operation({ type: actor.type }, ORDER_MS, (node, { type }) =>
-    node.deleteType(type),
-  ),
+  'POST /v1/delete-type': operation({ type: actor.type }, CALL_MS, (node, { type }) => node.deleteType(type)),
   'POST /v1/delete': operation(
     { ...actor, force: optional(flag), keepName: optional(flag) },
-    ORDER_MS,
+    CALL_MS,
     (node, { type, name, ...options }) => node.deleteActor(type, name, options),
   ),
-  'POST /v1/explain': operation(actor, ORDER_MS, (node, { type, name }) => node.explainActor(type, name)),
+  'POST /v1/explain': operation(actor, CALL_MS, (node, { type, name }) => node.explainActor(type, name)),
 
   'POST /v1/state': operation(
     { ...actor, record: optional(positive) },
-    ORDER_MS,
+    CALL_MS,
     async (node, { type, name, ...options }) => {
       const { fields: _, ...found } = await node.actorState(type, name, options)
       return { ...found, state: toReadable(found.state), args: toReadable(found.args) }
@@ -240,11 +238,11 @@ export const ROUTES = {
   ),
   'POST /v1/state-table': operation(
     { type: filled, names: list(filled, LARGEST_PAGE) },
-    ORDER_MS,
+    CALL_MS,
     (node, { type, names }) => stateTable(node, type, names),
   ),
   /** The stored state as a line of an export (lines.ts). */
-  'POST /v1/export': operation(actor, ORDER_MS, async (node, { type, name }) => {
+  'POST /v1/export': operation(actor, CALL_MS, async (node, { type, name }) => {
     const found = await node.actorState(type, name)
     return { line: toLine({ ...found, name }), notes: found.notes }
   }),
@@ -264,42 +262,42 @@ export const ROUTES = {
   ),
   'POST /v1/history': operation(
     { ...actor, limit: optional(positive), before: optional(positive) },
-    ORDER_MS,
+    CALL_MS,
     (node, { type, name, ...page }) => node.actor(type, name).history(page),
   ),
   /** Answers with the number of the new record. */
   'POST /v1/rewind': operation(
     { ...actor, record: positive },
-    ORDER_MS,
+    CALL_MS,
     async (node, { type, name, ...from }) => ({ record: await node.actor(type, name).rewind(from) }),
   ),
 
   'POST /v1/dead-letters': operation(
     { actor: optional(filled), ids: optional(ids), limit: optional(positive) },
-    ORDER_MS,
+    CALL_MS,
     async (node, query) =>
       (await node.deadLetters(query)).map((letter) => ({ ...letter, args: shortened(letter.args) })),
   ),
-  'POST /v1/dead-letters/groups': operation({ actor: optional(filled) }, ORDER_MS, (node, query) =>
+  'POST /v1/dead-letters/groups': operation({ actor: optional(filled) }, CALL_MS, (node, query) =>
     node.deadLetterGroups(query),
   ),
-  'POST /v1/dead-letters/retry': operation({ ids, force: optional(flag) }, ORDER_MS, (node, { ids, force }) =>
+  'POST /v1/dead-letters/retry': operation({ ids, force: optional(flag) }, CALL_MS, (node, { ids, force }) =>
     node.retryDeadLetters(ids, { force }),
   ),
-  'POST /v1/dead-letters/drop': operation({ ids }, ORDER_MS, (node, { ids }) => node.dropDeadLetters(ids)),
+  'POST /v1/dead-letters/drop': operation({ ids }, CALL_MS, (node, { ids }) => node.dropDeadLetters(ids)),
   'POST /v1/workflows': operation(
     { type: optional(filled), method: optional(filled), after: optional(filled), limit: optional(positive) },
-    ORDER_MS,
+    CALL_MS,
     (node, query) => node.workflows(query),
   ),
-  'POST /v1/jobs': operation({}, ORDER_MS, (node) => node.jobs()),
-  'POST /v1/jobs/run': operation({ name: filled }, ORDER_MS, (node, { name }) => node.runJob(name)),
-  'POST /v1/resume': operation({}, ORDER_MS, (node) => node.resume()),
-  'POST /v1/consumers': operation({}, ORDER_MS, (node) => node.consumers()),
-  'POST /v1/consumers/reset': operation({ name: filled }, ORDER_MS, (node, { name }) =>
+  'POST /v1/jobs': operation({}, CALL_MS, (node) => node.jobs()),
+  'POST /v1/jobs/run': operation({ name: filled }, CALL_MS, (node, { name }) => node.runJob(name)),
+  'POST /v1/resume': operation({}, CALL_MS, (node) => node.resume()),
+  'POST /v1/consumers': operation({}, CALL_MS, (node) => node.consumers()),
+  'POST /v1/consumers/reset': operation({ name: filled }, CALL_MS, (node, { name }) =>
     node.resetConsumer(name),
   ),
-  'POST /v1/terminate': operation({ ...actor, id: filled }, ORDER_MS, (node, { type, name, id }) =>
+  'POST /v1/terminate': operation({ ...actor, id: filled }, CALL_MS, (node, { type, name, id }) =>
     node.terminateWorkflow(type, name, id),
   ),
 
@@ -307,7 +305,7 @@ export const ROUTES = {
   /** A migration can take hours, so this answers after `waitMs` at the latest. `status` is left out while no host has the type. */
   'POST /v1/migrate': operation(
     { type: filled, to: optional(count), waitMs: shortWait },
-    ORDER_MS,
+    CALL_MS,
     async (node, { type, to, waitMs }) => {
       try {
         return {
@@ -367,16 +365,16 @@ export const ROUTES = {
     (node, { target, ...options }) => node.rescueActors(target, options),
   ),
 
-  'POST /v1/kv/get': operation({ key }, ORDER_MS, async ({ kv }, { key }) => ({
+  'POST /v1/kv/get': operation({ key }, CALL_MS, async ({ kv }, { key }) => ({
     entry: readable(await kv.get(key)),
   })),
-  'POST /v1/kv/put': operation({ key, value: anything }, ORDER_MS, async ({ kv }, { key, value }) => ({
+  'POST /v1/kv/put': operation({ key, value: anything }, CALL_MS, async ({ kv }, { key, value }) => ({
     version: await kv.put(key, value),
   })),
   /** `expected`: null if there must be no such key. */
   'POST /v1/kv/swap': operation(
     { key, expected: nullable(count), value: anything },
-    ORDER_MS,
+    CALL_MS,
     async ({ kv }, { key, expected, value }) => {
       const done = await kv.compareAndSet(key, expected ?? undefined, value)
       return done.ok ? done : { ok: false as const, current: readable(done.current) }
@@ -384,10 +382,10 @@ export const ROUTES = {
   ),
   'POST /v1/kv/delete': operation(
     { key, ifVersion: optional(count) },
-    ORDER_MS,
+    CALL_MS,
     async ({ kv }, { key, ...options }) => ({ deleted: await kv.delete(key, options) }),
   ),
-  'POST /v1/kv/keys': operation({ prefix: key }, ORDER_MS, async ({ kv }, { prefix }) => ({
+  'POST /v1/kv/keys': operation({ prefix: key }, CALL_MS, async ({ kv }, { prefix }) => ({
     keys: await kv.keys(prefix),
   })),
 }

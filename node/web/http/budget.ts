@@ -5,7 +5,7 @@
 // budget first, and then for that of the group. Each member has one request in the group's queue, so they take turns.
 //
 // - [answers-are-reserved] A request waits until there is room for the largest answer that its method has given.
-//   Otherwise a few bytes could order gigabytes before the first of them is paid.
+//   Otherwise a few bytes could ask for gigabytes before the first of them is paid.
 // - [costly-calls-go-singly] For the same reason, a user's calls of a method go one at a time until the first has had time to be
 //   charged, and for a while after one has caused seconds' worth of work.
 // - [savings-are-paced] Saved-up time is spent with pauses. Otherwise a user within the budget could take the event loop
@@ -280,7 +280,7 @@ export class Budget {
       if (isRead && bytes.waitMs() > TURN_MS) throw bytes.refusal()
   }
 
-  /** The user has ordered the first value of a watch like an answer. Others cause the next ones [watches-pay-apart]. */
+  /** The user has asked for the first value of a watch like an answer. Others cause the next ones [watches-pay-apart]. */
   rateForValue(before: object | undefined): Rate {
     return before === undefined ? this.callMs : this.watchMs
   }

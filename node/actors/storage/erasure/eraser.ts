@@ -1,4 +1,4 @@
-// One peer's part in an erasure (mesh/registry/erasure.ts): it orders one, and purges its own files. The registry says
+// One peer's part in an erasure (mesh/registry/erasure.ts): it requests one, and purges its own files. The registry says
 // whether a purge is due, so a peer that was away or has crashed makes up for it.
 //
 // - [purge-after-drop] A peer purges its files only after it has dropped the logs that the erasure has retired.

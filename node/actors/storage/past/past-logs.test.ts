@@ -264,7 +264,7 @@ describe('an automatic erasure', () => {
     expect([await isStored('an earlier line'), await isStored('the secret')]).toEqual([false, false])
   })
 
-  test('[purge-covers-retained]: is ended at once by one that a person orders', async () => {
+  test('[purge-covers-retained]: is ended at once by one that a person requests', async () => {
     const { erase, isStored } = await begun('a')
     expect(await isStored('the secret')).toBe(true)
     expect(await erase(false)).toMatchObject({ done: true })

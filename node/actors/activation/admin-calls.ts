@@ -1,6 +1,6 @@
-// Orders restart, delete, restore or import an actor. They need only its log, so they work although the actor cannot start.
+// Admin calls restart, delete, restore or import an actor. They need only its log, so they work although the actor cannot start.
 //
-// - [order-is-a-record] An order is one record, with its entry in the table of calls. It stays in the mailbox, and is
+// - [admin-call-is-a-record] An admin call is one record, with its entry in the table of calls. It stays in the mailbox, and is
 //   answered from that table once all that follows from the record is done. So it takes effect once, under any owner.
 // - [audit-before-record] A deletion or a kill is reported first, so that no crash of its owner or its caller hides it.
 
@@ -27,7 +27,7 @@ import {
   endOf,
   endTrial,
   isRewind,
-  optionsOfOrder,
+  optionsOfAdminCall,
   type Replacement,
   replacementIn,
   replacing,
@@ -41,7 +41,7 @@ interface Parts {
   readonly jobs: Jobs
 }
 
-/** Takes the order one step further: writes its record, or answers it. */
+/** Takes the admin call one step further: writes its record, or answers it. */
 export async function carryOut(job: Job | undefined, parts: Parts, signal: AbortSignal): Promise<undefined> {
   const { log, jobs, services } = parts
   // A killed object may have deleted its actor, or prepared a transaction. That comes first.
@@ -50,7 +50,7 @@ export async function carryOut(job: Job | undefined, parts: Parts, signal: Abort
   if (answer === undefined)
     try {
       await record(job, parts, signal)
-      await services.reports.ordered(log.entry, log.now)
+      await services.reports.administered(log.entry, log.now)
       return
     } catch (error) {
       signal.throwIfAborted()
@@ -63,7 +63,7 @@ export async function carryOut(job: Job | undefined, parts: Parts, signal: Abort
 async function record(job: Job, parts: Parts, signal: AbortSignal): Promise<void> {
   const { log, info } = parts
   const { method, actor } = job.frame
-  const { force, keepName } = optionsOfOrder(job.frame)
+  const { force, keepName } = optionsOfAdminCall(job.frame)
   const { now, living } = log
   if (isTaken(now) && (method === DELETE || (method === RESTART && force && living !== undefined))) {
     const action = method === RESTART ? 'kill' : keepName ? 'stop' : 'delete'
@@ -72,7 +72,7 @@ async function record(job: Job, parts: Parts, signal: AbortSignal): Promise<void
     if (!job.isQueued) return // It was cancelled.
   }
   if (method === DELETE) {
-    // If the actor was deleted while this order waited, the order succeeds too.
+    // If the actor was deleted while this call waited, the call succeeds too.
     const isMeant = living !== undefined || now?.absence === 'stopped' || job.arrivedAt <= log.endedAt
     if (!isMeant) throw noSuchActor(actor)
     return commit(job, now!, endOf(now!, keepName))
@@ -139,7 +139,7 @@ function replace(job: Job, { log, services }: Parts, replacement: Replacement, p
   if (watches?.check()) watches.changed() // The check ends the watches on a stand-in.
 }
 
-/** [order-is-a-record] */
+/** [admin-call-is-a-record] */
 function commit(
   { frame }: Job,
   log: ActorLog,
