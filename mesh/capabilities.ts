@@ -20,10 +20,10 @@ export interface TypeEntry {
 }
 
 /**
- * The last block of a journal with such a deletion. The journal had ended before the one with the order `endedBefore` was
+ * The last block of a journal with such a deletion. The journal had ended before the one with the ordinal `endedBefore` was
  * opened. That is left out as long as the registry has not seen it end.
  */
-export type Forgotten = readonly [order: number, block: number, endedBefore?: number]
+export type Forgotten = readonly [ordinal: number, block: number, endedBefore?: number]
 
 /** A type in the registry. The readers of its changes learn from it what they may have missed [cursor-expires]. */
 export interface KnownType extends TypeEntry {

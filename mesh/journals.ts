@@ -173,7 +173,7 @@ export class Journals {
     env.createLog((key) => {
       if (env.boot !== boot) return env.drop(key)
       opening.key = key
-      // The order is assigned by `open`, and nothing is appended before that [no-append-before-open].
+      // The ordinal is assigned by `open`, and nothing is appended before that [no-append-before-open].
       logs.hold(key, 'journal', -1)
       issuer.issue({ kind: 'open', journal: key, boot, class: journalClass, replicas: [] }, (result) => {
         const isOver = () => env.boot !== boot || this.#opening.get(name) !== opening

@@ -64,7 +64,7 @@ export interface Pointer extends ChosenLog {
 export interface LogHardState {
   readonly key: LogKey
   readonly class: LogClass
-  /** The journal's opening order in the registry; a registry log's term. */
+  /** The journal's ordinal in the registry; a registry log's term. */
   readonly order: number
   /** Set once the log is sealed, and never changed: the length and tree hash with which the seal was answered. */
   readonly seal?: { readonly length: number; readonly hash: string }
@@ -117,7 +117,7 @@ export interface StoreHardState {
   readonly ancestors?: readonly Ancestor[]
   readonly logs: Readonly<Record<LogKey, LogHardState>>
   /**
-   * Journals with a lower opening order and no hard state here were retired, and their names forgotten
+   * Journals with a lower ordinal and no hard state here were retired, and their names forgotten
    * [forget-only-below-mark].
    */
   readonly journalLowWaterMark?: number

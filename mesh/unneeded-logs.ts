@@ -29,7 +29,7 @@ export function retireUnneededLogs(
       continue
     }
     const entry = state.journals.get(key)
-    // A log known only from a seal has no order. The registry has it, or else the ballot's term dates the log.
+    // A log known only from a seal has no ordinal. The registry has it, or else the ballot's term dates the log.
     if (entry && order < 0 && promised) logs.hold(key, logClass, entry.order)
     const known = order > 0 ? order < state.nextOrder : (promised?.n ?? Infinity) < stateTerm
     if (!entry && known && !isRetained(state, log, stateTerm)) logs.retire(key)

@@ -86,14 +86,14 @@ test('a journal with more live data than the limit is not rolled again and again
   const [mesh, runtimes] = await startMesh({ journalMaxBytes: 500 })
   await load(mesh, runtimes, ACTORS)
   await mesh.clock.run(20_000)
-  const orders = () =>
+  const ordinals = () =>
     [...mesh.peers.values()].map(({ driver }) => driver.registry!.nextOrder).sort((a, b) => b - a)[0]!
-  const before = orders()
+  const before = ordinals()
   await mesh.clock.run(20_000)
-  expect(orders()).toBe(before)
+  expect(ordinals()).toBe(before)
   await load(mesh, runtimes, 100)
   // Each roll of a journal copies the live data there, and happens after the same amount was written.
-  expect(orders() - before).toBeLessThan(100 / 2)
+  expect(ordinals() - before).toBeLessThan(100 / 2)
 })
 
 test('an actor that could not be created keeps no journal of its host', async () => {

@@ -232,9 +232,9 @@ export class Invariants {
   }
 
   /** Peers whose registry is behind may still mention a journal that was retired. */
-  #isRetired(key: LogKey, order: number): boolean {
+  #isRetired(key: LogKey, ordinal: number): boolean {
     return [...this.#mesh.peers.values()].some(
-      ({ driver: { registry } }) => registry && registry.nextOrder > order && !registry.journals.has(key),
+      ({ driver: { registry } }) => registry && registry.nextOrder > ordinal && !registry.journals.has(key),
     )
   }
 

@@ -22,7 +22,7 @@ const READS_AT_ONCE = 32
 
 export interface ArchivedLog extends LogEntry {
   readonly class: 'journal' | 'registry'
-  /** A journal's opening order. The logs of the registry are numbered as they come. */
+  /** A journal's ordinal. The logs of the registry are numbered as they come. */
   readonly order: number
   /** Of a registry log: the stamp of its snapshot. */
   readonly begunAt?: number | undefined
@@ -30,7 +30,7 @@ export interface ArchivedLog extends LogEntry {
   readonly retiredAt?: number | undefined
 }
 
-/** All blocks up to `stamp`, and the commands up to it in the first `blocks` of the registry log with that order. */
+/** All blocks up to `stamp`, and the commands up to it in the first `blocks` of the registry log with that ordinal. */
 export interface Cut {
   readonly stamp: number
   readonly order: number

@@ -171,8 +171,8 @@ export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt' | 'cha
   /** The next owner starts the actor even if nothing is due, unless it was passivated. */
   readonly staysAwake?: boolean
   readonly onChange?: OnChange | undefined
-  /** The opening order of a journal. Without it, no record says where the last change was. */
-  readonly orderOf?: (journal: LogKey) => number | undefined
+  /** The ordinal of a journal. Without it, no record says where the last change was. */
+  readonly ordinalOf?: (journal: LogKey) => number | undefined
   /** Asks for {@link ActorLog.take} soon. */
   readonly mark: (source: RecordSource) => void
 }
@@ -217,7 +217,7 @@ export class ActorLog implements RecordSource {
     | 'onChange'
     | 'count'
     | 'staysAwake'
-    | 'orderOf'
+    | 'ordinalOf'
     | 'smallBytes'
     | 'baseOf'
   >
@@ -815,8 +815,8 @@ export class ActorLog implements RecordSource {
     this.#durable = sequence
     this.#position = { journal, index }
     if (typeof this.#changedAt === 'number' && this.#changedAt <= sequence) {
-      const order = this.#options.orderOf?.(journal)
-      if (order !== undefined) this.#changedAt = [order, index]
+      const ordinal = this.#options.ordinalOf?.(journal)
+      if (ordinal !== undefined) this.#changedAt = [ordinal, index]
     }
     while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.sequence <= sequence) {
       const { copy } = this.#unacknowledged.shift()!

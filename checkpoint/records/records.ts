@@ -76,13 +76,13 @@ export const isEnding = (of: Tagged): boolean =>
 export const isTaken = (of: Tagged): boolean =>
   of !== undefined && (of.absence === undefined || of.absence === 'stopping' || of.absence === 'stopped')
 
-/** A block of the journal with that opening order. */
-export type Place = readonly [order: number, block: number]
+/** A block of the journal with that ordinal. */
+export type Place = readonly [ordinal: number, block: number]
 /** Before all records. */
 export const BEGINNING: Place = [0, 0]
 
-/** A record in the journal with that opening order. Unlike a journal's key, the order outlasts the restore of a backup. */
-export type Base = readonly [order: number, epoch: number, sequence: number]
+/** A record in the journal with that ordinal. Unlike a journal's key, the ordinal outlasts the restore of a backup. */
+export type Base = readonly [ordinal: number, epoch: number, sequence: number]
 export const base = tuple<Base>(count, count, count)
 
 /** Whether a link of a chain begins here (links.ts). */

@@ -42,7 +42,7 @@ interface Goal extends JournalEnd {
 export class JournalRecovery {
   readonly key: LogKey
   readonly #env: Env
-  readonly #order: number
+  readonly #ordinal: number
   readonly #replicas: readonly Replica[]
   /** The end of the journal, if it was closed or sealed before. */
   readonly #known: number | undefined
@@ -70,7 +70,7 @@ export class JournalRecovery {
     this.#waitingSince = waitingSince
     this.#env = env
     this.key = key
-    this.#order = order
+    this.#ordinal = order
     this.#replicas = replicas
     this.#known = status.kind === 'open' ? undefined : status.length
     this.#lossAccepted = lossAccepted
@@ -121,7 +121,7 @@ export class JournalRecovery {
           kind: 'seal',
           log: this.key,
           store,
-          order: this.#order,
+          order: this.#ordinal,
           ballot: { n: term, boot: this.#env.boot },
           registry: false,
           force,

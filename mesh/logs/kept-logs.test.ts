@@ -16,8 +16,8 @@ const journal = (name: string, order: number): LogHardState => ({
   class: 'journal',
   order,
 })
-const gone = (name: string, order: number): LogHardState => ({
-  ...journal(name, order),
+const gone = (name: string, ordinal: number): LogHardState => ({
+  ...journal(name, ordinal),
   retired: true,
   dropped: true,
 })
@@ -47,12 +47,12 @@ function started(logs: readonly LogHardState[], journalLowWaterMark: number) {
     logs: Object.fromEntries(logs.map((each) => [each.key, each])),
   }
   const kept = new KeptLogs(env, hardState, new Map())
-  const isForgotten = (name: string, order: number) =>
-    kept.isForgotten(key(name), 'journal', order, undefined)
+  const isForgotten = (name: string, ordinal: number) =>
+    kept.isForgotten(key(name), 'journal', ordinal, undefined)
   return { env, kept, isForgotten }
 }
 
-test('[forget-only-below-mark] a name is kept until the low-water mark is above its order', () => {
+test('[forget-only-below-mark] a name is kept until the low-water mark is above its ordinal', () => {
   const { env, kept, isForgotten } = started([gone('aa', 3), gone('bb', 7)], 0)
   kept.forgetRetired(5, () => [])
   expect(kept.get(key('aa'))).toBeUndefined()
@@ -82,7 +82,7 @@ test('[forget-only-below-mark] what this store keeps and never heard of is on it
   ])
 })
 
-test('[forget-only-below-mark] a journal that was made here has its order on the disk before the low-water mark is above it, and keeps it', () => {
+test('[forget-only-below-mark] a journal that was made here has its ordinal on the disk before the low-water mark is above it, and keeps it', () => {
   const { env, kept, isForgotten } = started([gone('aa', 3), journal('bb', -1)], 0)
   kept.forgetRetired(5, () => [journal('bb', 4)])
   expect(env.takeEffects()).toMatchObject([
@@ -95,7 +95,7 @@ test('[forget-only-below-mark] a journal that was made here has its order on the
   expect(isForgotten('bb', 4)).toBe(false)
 })
 
-test('[forget-only-below-mark] a journal that is just being written down for the first time has its order on the disk with the low-water mark', () => {
+test('[forget-only-below-mark] a journal that is just being written down for the first time has its ordinal on the disk with the low-water mark', () => {
   const { env, kept } = started([gone('aa', 3)], 0)
   kept.hold(key('bb'), 'journal', -1)
   kept.forgetRetired(5, () => [journal('bb', 4)])
@@ -115,7 +115,7 @@ test('[sync-before-reply]: a seal that comes while a log is being given up is no
   expect(env.takeEffects()).toEqual([])
 })
 
-test('an order that arrives while a journal is being recorded is on disk before its blocks are acknowledged', () => {
+test('an ordinal that arrives while a journal is being recorded is on disk before its blocks are acknowledged', () => {
   const bench = new Bench('a', [])
   const kept = new KeptLogs(
     bench.env,

@@ -1,8 +1,8 @@
 // The logs of this store, each from the first message about it until nothing of it is left: the hard state on disk, and the
 // operations that are running. replica.ts, promises.ts and repairs.ts decide who may do what to a log.
 //
-// - [forget-only-below-mark] A retired log's hard state is deleted only when its order alone proves that it was retired.
-//   For a registry log, the pointer is ahead of it. For a journal, the low-water mark is above its order, and the
+// - [forget-only-below-mark] A retired log's hard state is deleted only when its ordinal alone proves that it was retired.
+//   For a registry log, the pointer is ahead of it. For a journal, the low-water mark is above its ordinal, and the
 //   low-water mark is on disk first. Every journal below the low-water mark that the registry still has and this store
 //   keeps has hard state on disk, so all others below it are retired. Part of [lost-data-never-votes].
 
@@ -84,11 +84,11 @@ export class KeptLogs {
    * This store has no hard state for the log, but may have had it, dropped it, and forgotten it
    * [forget-only-below-mark].
    */
-  isForgotten(key: LogKey, logClass: LogClass, order: number, pointer: Pointer | undefined): boolean {
+  isForgotten(key: LogKey, logClass: LogClass, ordinal: number, pointer: Pointer | undefined): boolean {
     if (this.#logs.has(key)) return false
     return logClass === 'registry'
-      ? pointer !== undefined && order < pointer.term
-      : order < this.#journalLowWaterMark
+      ? pointer !== undefined && ordinal < pointer.term
+      : ordinal < this.#journalLowWaterMark
   }
 
   /** A registry log from before a rescue that this store follows [refuse-old-generation]. */
@@ -100,7 +100,7 @@ export class KeptLogs {
 
   /**
    * Persists the log's hard state, so that its blocks can be deleted later. A crash would orphan blocks written before
-   * `then`. Order -1: the order is not known yet, or has not changed.
+   * `then`. Ordinal -1: the ordinal is not known yet, or has not changed.
    */
   hold(key: LogKey, logClass: LogClass, order: number, then: () => void = () => {}): void {
     const log = this.open(key, logClass, order)
@@ -111,7 +111,7 @@ export class KeptLogs {
     this.whenStored(log, then)
   }
 
-  /** Runs `then` once the log's class and order are on disk. `tidy` would delete blocks that were acknowledged before. */
+  /** Runs `then` once the log's class and ordinal are on disk. `tidy` would delete blocks that were acknowledged before. */
   whenStored(log: KeptLog, then: () => void): void {
     if (log.stored) return then()
     log.storing.push(then)
@@ -152,7 +152,7 @@ export class KeptLogs {
   /** Forgets a log that was made here and never used. */
   forgo(key: LogKey): void {
     const log = this.#logs.get(key)
-    // A seal requested meanwhile is a promise [sync-before-reply], and a log with an order is known to the registry
+    // A seal requested meanwhile is a promise [sync-before-reply], and a log with an ordinal is known to the registry
     // [forget-only-below-mark]. Both are retired like all others.
     if (!log || log.sealing || log.hardState.order >= 0) return
     this.#logs.delete(key)
@@ -177,7 +177,7 @@ export class KeptLogs {
   }
 
   /**
-   * Forgets the names of logs that are gone from this disk, several at once. `lowWaterMark` is the order of the next
+   * Forgets the names of logs that are gone from this disk, several at once. `lowWaterMark` is the ordinal of the next
    * journal in a committed registry. `kept` returns the journals of the registry that this store keeps
    * [forget-only-below-mark]. After a start, the registry here may be older than the store's own disk.
    */
@@ -196,7 +196,7 @@ export class KeptLogs {
     for (const { key, class: logClass, order } of kept()) {
       if (order < before) continue
       this.hold(key, logClass, order)
-      // If the log is just being stored for the first time, its order could reach the disk after the low-water mark.
+      // If the log is just being stored for the first time, its ordinal could reach the disk after the low-water mark.
       const log = this.open(key, logClass, order)
       if (!log.stored) logs[key] = log.hardState
     }

@@ -36,7 +36,7 @@ export const RETAINED_MS = 24 * 3600_000
 const done: CommandResult = { ok: true }
 type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
-/** Whether the journal with that opening order is from before the newest erasure. */
+/** Whether the journal with that ordinal is from before the newest erasure. */
 export const isBeforeErasure = ({ erasure }: RegistryState, { order }: { order: number }): boolean =>
   order < erasure.order
 

@@ -11,18 +11,18 @@ export function forget(table: RegistryTable, deletions: readonly Deletion[]): vo
     if (known === undefined) continue
     const open = table.journals.recent().filter(({ status }) => status.kind === 'open')
     const all = new Map(known.forgotten?.map((each) => [each[0], each]))
-    for (const [, order, block] of its)
-      if (block > (all.get(order)?.[1] ?? -1)) all.set(order, [order, block])
+    for (const [, ordinal, block] of its)
+      if (block > (all.get(ordinal)?.[1] ?? -1)) all.set(ordinal, [ordinal, block])
     const newest = all.keys().reduce((a, b) => Math.max(a, b))
-    const forgotten = [...all.values()].flatMap(([order, block, endedBefore]): readonly Forgotten[] => {
-      const journal = open.find((each) => each.order === order)
+    const forgotten = [...all.values()].flatMap(([ordinal, block, endedBefore]): readonly Forgotten[] => {
+      const journal = open.find((each) => each.order === ordinal)
       if (journal !== undefined) noteWritten(table, journal, block + 1)
-      if (journal !== undefined) return [[order, block]]
+      if (journal !== undefined) return [[ordinal, block]]
       // A cursor that has passed a journal which was opened after this one had ended has passed all of this one. So the
       // list has the journals of about a day.
       return endedBefore !== undefined && endedBefore <= newest
         ? []
-        : [[order, block, endedBefore ?? table.nextOrder]]
+        : [[ordinal, block, endedBefore ?? table.nextOrder]]
     })
     table.shards.types.set(type, { ...known, forgotten })
   }

@@ -85,7 +85,7 @@ export interface PackedJournals {
   readonly placements: readonly Placement[]
   readonly rows: readonly (readonly [
     key: LogKey,
-    order: number,
+    ordinal: number,
     status: JournalEntry['status'],
     boot: number,
     placement: number,

@@ -49,7 +49,7 @@ export function nextKey(state: RegistryState): string | undefined {
   return others.length === 0 && wanted !== state.keyId ? wanted : undefined
 }
 
-/** Whether the journal with that opening order may have records under the old key. */
+/** Whether the journal with that ordinal may have records under the old key. */
 const isBeforeChange = ({ keyChange }: RegistryState, { order }: { order: number }): boolean =>
   order < (keyChange?.order ?? 0)
 

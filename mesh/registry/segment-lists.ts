@@ -60,9 +60,9 @@ export function packLists(
   journals: readonly JournalEntry[],
 ): PackedLists {
   const places = new Map<LogKey, number>(journals.map(({ key }, place) => [key, place]))
-  const byOrder = new Map<number, { readonly segment: Segment; readonly place: number; number: number }[]>()
+  const byOrdinal = new Map<number, { readonly segment: Segment; readonly place: number; number: number }[]>()
   const rowOf = (segment: Segment) => {
-    const rows = byOrder.get(segment.order) ?? byOrder.set(segment.order, []).get(segment.order)!
+    const rows = byOrdinal.get(segment.order) ?? byOrdinal.set(segment.order, []).get(segment.order)!
     for (const row of rows) if (isAlike(row.segment, segment)) return row
     const place = places.get(segment.journal)
     invariant(place !== undefined, 'no segment is retired')
@@ -73,7 +73,7 @@ export function packLists(
 
   const newestOf = new Map(journals.map(({ boot }, place) => [boot, place]))
   const writers = journals.map(({ boot }) => newestOf.get(boot)!)
-  const rows = [...byOrder.values()]
+  const rows = [...byOrdinal.values()]
     .flat()
     .sort((a, b) => writers[b.place]! - writers[a.place]! || b.place - a.place)
   for (const [number, row] of rows.entries()) row.number = number
@@ -148,6 +148,6 @@ export function unpackLists(
   })
 }
 
-/** Equal but for their epochs. Within one registry, the order stands for the journal. */
+/** Equal but for their epochs. Within one registry, the ordinal stands for the journal. */
 const isAlike = (a: Segment, b: Segment): boolean =>
   a.order === b.order && a.length === b.length && a.dueFrom === b.dueFrom && a.survey === b.survey

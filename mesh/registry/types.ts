@@ -57,14 +57,14 @@ export interface BootEntry {
 }
 
 /** Where the deletion of an actor was first recorded. */
-export type Deletion = readonly [type: string, order: number, block: number]
+export type Deletion = readonly [type: string, ordinal: number, block: number]
 
 export interface JournalEntry {
   readonly key: LogKey
   readonly boot: BootId
   readonly class: JournalClass
   readonly replicas: readonly Replica[]
-  /** Opening order over the whole mesh, from 1. */
+  /** Its ordinal, which counts the journals of the whole mesh, from 1. */
   readonly order: number
   readonly status: /** `written`: at least so many blocks are acknowledged. A feed whose type has left the journal passes over them. */
     | { readonly kind: 'open'; readonly written?: number }
@@ -271,7 +271,7 @@ export interface Shards extends ReadonlyMap<ActorKey, ShardEntry> {
 export interface KeyChange {
   /** ID of the old key. */
   readonly from: string
-  /** Journals with this opening order or a later one have nothing under the old key. */
+  /** Journals with this ordinal or a later one have nothing under the old key. */
   readonly order: number
 }
 
@@ -281,11 +281,11 @@ export interface Erasure {
   readonly at: number
   /** When the first deletion since then was reported. Without one, the head begins no erasure. */
   readonly neededAt?: number
-  /** It covers the journals with a lower opening order. */
+  /** It covers the journals with a lower ordinal. */
   readonly order: number
-  /** Those below this order are spared or condemned. */
+  /** Those below this ordinal are spared or condemned. */
   readonly inspected: number
-  /** Those below this order are condemned whatever they contain. */
+  /** Those below this ordinal are condemned whatever they contain. */
   readonly rewriteBelow: number
   /** The journals that must be compacted and retired. Some may be already. */
   readonly condemned: readonly LogKey[]
@@ -378,7 +378,7 @@ export interface RegistryState {
   readonly reports: readonly Report[]
   readonly nextOrder: number
   readonly nextReport: number
-  /** For each generation that ended in a rescue: the first opening order that the registry does not know. */
+  /** For each generation that ended in a rescue: the first ordinal that the registry does not know. */
   readonly lostOrders: readonly number[]
   /**
    * Journals that ended with possible loss, and at which length. Longer copies are retained for operators, and never

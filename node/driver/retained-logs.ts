@@ -44,7 +44,7 @@ export interface RetainedLog extends LogEntry {
   /** A data directory may be used for another mesh, whose journals have the same orders and names. */
   readonly meshId: LogKey
   readonly class: LogClass
-  /** A journal's opening order; a registry log's term. */
+  /** A journal's ordinal; a registry log's term. */
   readonly order: number
   /** In wall-clock milliseconds. */
   readonly retiredAt: number

@@ -260,7 +260,7 @@ export class ActivationLog {
       mark: this.side.mark,
       smallBytes: isAlwaysWhole ? undefined : services.limits.smallBytes,
       baseOf: this.side.baseOf.bind(undefined, entry.key),
-      orderOf: services.journals.orderOf,
+      ordinalOf: services.journals.ordinalOf,
       count: (change, log) => services.reports.count(entry, change, log),
       staysAwake: this.#init.staysAwake,
       onChange: services.onChange,
@@ -324,8 +324,8 @@ export class ActivationLog {
 
   /** That of the last record. */
   #placeOf(found: Link): Place | undefined {
-    const order = this.#init.services.journals.orderOf(found.journal)
-    return order === undefined ? undefined : [order, found.blocks.at(-1)!]
+    const ordinal = this.#init.services.journals.ordinalOf(found.journal)
+    return ordinal === undefined ? undefined : [ordinal, found.blocks.at(-1)!]
   }
 
   get #isAbandoned(): boolean {

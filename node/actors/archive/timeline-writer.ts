@@ -268,11 +268,11 @@ export class TimelineWriter {
     if (this.#breakUpTo) this.#beginSpan(this.#breakUpTo === 'end' ? table!.stamp : begunAt)
     this.#breakUpTo = undefined
     const known = this.#entryOf(key) ?? this.#passed.get(key)
-    const orders = (): number[] =>
+    const ordinals = (): number[] =>
       [...this.catalog.logs.values(), ...this.#changed.values(), ...this.#passed.values()].flatMap((log) =>
         log.class === 'registry' ? log.order : [],
       )
-    const order = known?.class === 'registry' ? known.order : Math.max(0, ...orders()) + 1
+    const order = known?.class === 'registry' ? known.order : Math.max(0, ...ordinals()) + 1
     this.#passed.set(key, { key, class: 'registry', order, begunAt, length, hasEnded: !isNewest, blocks })
   }
 

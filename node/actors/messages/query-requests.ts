@@ -69,7 +69,7 @@ export const SCAN = requestType(
 )
 
 /** All of the journals that were opened before `next`. Of those in `partial`, only what lies before that offset. */
-export type Cut = readonly [next: number, partial: readonly (readonly [order: number, offset: number])[]]
+export type Cut = readonly [next: number, partial: readonly (readonly [ordinal: number, offset: number])[]]
 export const cut = tuple<Cut>(count, list(place))
 
 /**

@@ -84,7 +84,7 @@ export interface PassOptions {
 /** What a pass has to read. */
 interface Goal {
   readonly cut: Cut
-  /** In their opening order, each with the block from which it has nothing of the type. */
+  /** By ascending ordinal, each with the block from which it has nothing of the type. */
   readonly journals: readonly (readonly [JournalEntry, end: number])[]
   readonly tails: ReadonlyMap<LogKey, Tail>
 }
@@ -320,9 +320,9 @@ export class ChangeFeed {
     this.#written.raise()
   }
 
-  #isNew(order: number, [actor, , incarnation, sequence, block, entry, changedAt]: Mention): boolean {
+  #isNew(ordinal: number, [actor, , incarnation, sequence, block, entry, changedAt]: Mention): boolean {
     const { read, known } = this.cursor!
-    if (offsetOf(block, entry) < reachOf(read, order)) return false
+    if (offsetOf(block, entry) < reachOf(read, ordinal)) return false
     const [its, given = 0] = this.#ahead.get(actor) ?? []
     if (its !== incarnation || sequence >= given) this.#ahead.delete(actor)
     if (its === incarnation && sequence <= given) return false
@@ -336,11 +336,11 @@ export class ChangeFeed {
     early: Early,
   ): AsyncGenerator<FeedBatch> {
     const { mesh } = this.#parts
-    const [order] = unless.at
+    const [ordinal] = unless.at
     const before = this.cursor!
     const after = ([, , , , block, entry]: Mention): Cursor => ({
       ...before,
-      read: advanced(before.read, unless.cut, order, offsetOf(block, entry + 1)),
+      read: advanced(before.read, unless.cut, ordinal, offsetOf(block, entry + 1)),
     })
     // A shard may have moved between the catch-up and the writer's answer. Its former owner lacks that record.
     if (mentions.some(([actor, epoch]) => (mesh.registry!.shards.of(actor)?.epoch ?? 0) < epoch))
@@ -355,7 +355,7 @@ export class ChangeFeed {
         const items = some.flatMap((mention, n): readonly FeedItem[] => {
           const [actor, , incarnation, sequence, block, , changedAt] = mention
           const latest = found[n]
-          const isEarlier = before.first !== undefined && covers(before.first, changedAt ?? [order, block])
+          const isEarlier = before.first !== undefined && covers(before.first, changedAt ?? [ordinal, block])
           if (!latest || (isEarlier && !exists(latest))) return []
           // A deletion comes once more with its own record, because only a cursor after that outlasts the tombstone.
           if (exists(latest) && latest[0] === incarnation && latest[1] > sequence) ahead.push([actor, latest])

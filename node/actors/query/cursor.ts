@@ -1,4 +1,4 @@
-// How far a reader of the change feed has come. Journals are named by their opening order, so a cursor is short, and means
+// How far a reader of the change feed has come. Journals are named by their ordinal, so a cursor is short, and means
 // the same on every peer.
 //
 // - [cursor-expires] A cursor is refused if its reader may have missed a deletion, or may have a state that the mesh has lost.
@@ -18,19 +18,24 @@ const PER_BLOCK = 2 ** 20
 export const offsetOf = (block: number, entry = 0): number => block * PER_BLOCK + entry
 export const blockAt = (offset: number): number => Math.floor(offset / PER_BLOCK)
 
-/** No journal has the order 0. */
+/** No journal has the ordinal 0. */
 export const NOTHING: Cut = [1, []]
 
 /** The offset up to which the cut has that journal. */
-export const reachOf = ([next, partial]: Cut, order: number): number =>
-  order >= next ? 0 : (partial.find(([each]) => each === order)?.[1] ?? Number.POSITIVE_INFINITY)
+export const reachOf = ([next, partial]: Cut, ordinal: number): number =>
+  ordinal >= next ? 0 : (partial.find(([each]) => each === ordinal)?.[1] ?? Number.POSITIVE_INFINITY)
 
-export const covers = (whole: Cut, [order, block]: Place): boolean => block < blockAt(reachOf(whole, order))
+export const covers = (whole: Cut, [ordinal, block]: Place): boolean =>
+  block < blockAt(reachOf(whole, ordinal))
 
 /** On the way from `read` to `goal`, journal by journal: the cut at that offset. */
-export const advanced = (read: Cut, goal: Cut, order: number, offset: number): Cut => [
-  Math.max(read[0], order + 1),
-  [...goal[1].filter(([each]) => each < order), [order, offset], ...read[1].filter(([each]) => each > order)],
+export const advanced = (read: Cut, goal: Cut, ordinal: number, offset: number): Cut => [
+  Math.max(read[0], ordinal + 1),
+  [
+    ...goal[1].filter(([each]) => each < ordinal),
+    [ordinal, offset],
+    ...read[1].filter(([each]) => each > ordinal),
+  ],
 ]
 
 export interface Cursor {
@@ -57,12 +62,14 @@ export function checkCursor(
   logs: Cut,
 ): void {
   const advice = 'Discard what was made of the feed, and begin anew without "after"'
-  const isAhead = read[0] > logs[0] || logs[1].some(([order, end]) => reachOf(read, order) > end)
+  const isAhead = read[0] > logs[0] || logs[1].some(([ordinal, end]) => reachOf(read, ordinal) > end)
   if (era !== eraOf(registry, type) || isAhead)
     throw new CursorExpiredError(
       `the cursor is from another type or mesh, or records of ${type} were lost or dropped since. ${advice}`,
     )
-  if (registry.shards.types.get(type)?.forgotten?.some(([order, block]) => !covers(first, [order, block])))
+  if (
+    registry.shards.types.get(type)?.forgotten?.some(([ordinal, block]) => !covers(first, [ordinal, block]))
+  )
     throw new CursorExpiredError(
       `the cursor is from before a deletion of ${type} that is more than a day old, and forgotten. ${advice}`,
     )

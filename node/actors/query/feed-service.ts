@@ -398,10 +398,10 @@ export class FeedService {
 
   /** Whether the reader meets the name's newest record elsewhere in its pass. */
   #comesAnyway({ journal, written }: Resident, { unless }: StatesRequest): boolean {
-    const order = journal && this.#parts.mesh.registry!.journals.get(journal)?.order
+    const ordinal = journal && this.#parts.mesh.registry!.journals.get(journal)?.order
     const block = written?.blocks.at(-1)
-    if (unless === undefined || order === undefined || block === undefined) return false
-    return covers(unless.cut, [order, block]) && (order !== unless.at[0] || block >= unless.at[1])
+    if (unless === undefined || ordinal === undefined || block === undefined) return false
+    return covers(unless.cut, [ordinal, block]) && (ordinal !== unless.at[0] || block >= unless.at[1])
   }
 
   /** Reads the state at once, before its next change. */

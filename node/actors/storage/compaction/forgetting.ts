@@ -38,13 +38,13 @@ export class Forgetting {
   async deletions(): Promise<readonly Deletion[]> {
     const { mesh, reader } = this.#parts
     for (const [key, { journal, index, names }] of this.#unread) {
-      const order = mesh.registry!.journals.get(journal)?.order
+      const ordinal = mesh.registry!.journals.get(journal)?.order
       // Without the journal, another owner has let the tombstones go, and has reported them.
-      const [block] = order === undefined ? [] : await reader.blocksAt(journal, [index])
+      const [block] = ordinal === undefined ? [] : await reader.blocksAt(journal, [index])
       // A tombstone may have been copied many times, but its header says where the deletion was.
       for (const { actor, sequence, part, parts, tags } of block ? readHeader(block) : [])
         if (names.get(actor) === sequence && part + 1 === parts)
-          this.#note([typeOfActor(actor), ...(tags?.changedAt ?? ([order!, index] as const))])
+          this.#note([typeOfActor(actor), ...(tags?.changedAt ?? ([ordinal!, index] as const))])
       this.#unread.delete(key)
     }
     return [...this.#last.values()]
@@ -56,8 +56,8 @@ export class Forgetting {
   }
 
   #note(deletion: Deletion): void {
-    const [type, order, block] = deletion
-    const key = `${type} ${order}`
+    const [type, ordinal, block] = deletion
+    const key = `${type} ${ordinal}`
     if (block > (this.#last.get(key)?.[2] ?? -1)) this.#last.set(key, deletion)
   }
 }

@@ -22,7 +22,7 @@ export async function restateSleeper(
   const cipher = cipherFor(shard, parts.cipher)
   const side = journals.side(shard.options.class)
   if (side.baseOf(actor, kept) === undefined) return undefined
-  const place = [journals.orderOf(written!.journal)!, written!.blocks.at(-1)!] as const
+  const place = [journals.ordinalOf(written!.journal)!, written!.blocks.at(-1)!] as const
   const read = await deltasAfter(parts, { actor, incarnation }, written!, kept, cipher)
   if (!read?.tags?.wakeAt) return undefined // At 0 it may have sends [pause-splits-no-work].
   const { tally: _, changedAt = place, ...tags } = read.tags

@@ -1,12 +1,12 @@
 // The index of the cold segments in this store, on disk: their actors by name, and by the time when they are due. It is
 // made from the logs and from nothing else, so a damaged index is deleted and made again. A cold segment is identified by
-// its opening order.
+// its ordinal.
 //
-//     n <name>                   its traces in all cold segments, so one read finds an actor among any number of them
-//     j <order> <name>           all blocks of that cold segment with records of the name, and their contents
-//     t <order> <time> <name>    it is due then; with the time NEVER: it has workflows that wait
-//     a <order>                  the cold segment's key and length, and whether its rows are complete
-//     s <order>                  its summary
+//     n <name>                     its traces in all cold segments, so one read finds an actor among any number of them
+//     j <ordinal> <name>           all blocks of that cold segment with records of the name, and their contents
+//     t <ordinal> <time> <name>    it is due then; with the time NEVER: it has workflows that wait
+//     a <ordinal>                  the cold segment's key and length, and whether its rows are complete
+//     s <ordinal>                  its summary
 //
 // - [only-complete-index] The rows of a cold segment count only while they are complete. Its `a` row is written before
 //   the first of them, and deleted after the last, so the remains of a crash are found.
@@ -36,7 +36,7 @@ export interface Extent {
   readonly length: number
 }
 
-/** A trace in the journal with that opening order. */
+/** A trace in the journal with that ordinal. */
 export interface PlacedTrace extends Trace {
   readonly order: number
 }
@@ -78,7 +78,7 @@ export type NameContents = readonly [actor: ActorKey, contents: Contents]
 type NameLine = readonly [blocks: readonly number[], contents: Contents]
 
 type TraceLine = [
-  order: number,
+  ordinal: number,
   incarnation: number,
   epoch: number,
   sequence: number,
@@ -92,7 +92,7 @@ type TraceLine = [
 ]
 
 const digits = (number: number): string => number.toString(36).padStart(DIGITS, '0')
-const within = (family: 'j' | 't', order: number): string => `${family}${order.toString(36)} `
+const within = (family: 'j' | 't', ordinal: number): string => `${family}${ordinal.toString(36)} `
 
 /** The lowest text that the range includes. */
 export const startOf = ({ prefix, after }: NameRange): string => (after < prefix ? prefix : `${after}\0`)
@@ -171,20 +171,20 @@ export class ColdSegmentIndex {
     return rows.map(([key, value]) => [key.slice(1) as ActorKey, tracesIn(value)])
   }
 
-  async namesIn(order: number, range: NameRange): Promise<readonly NameContents[]> {
-    const start = within('j', order)
+  async namesIn(ordinal: number, range: NameRange): Promise<readonly NameContents[]> {
+    const start = within('j', ordinal)
     const rows = await this.#table.range(start + startOf(range), start + range.prefix + LAST, range.limit)
     return rows.map(([key, value]) => [key.slice(start.length) as ActorKey, (decode(value) as NameLine)[1]])
   }
 
-  async places(order: number, { from, to, limit }: NamePage): Promise<readonly NameBlocks[]> {
-    const start = within('j', order)
+  async places(ordinal: number, { from, to, limit }: NamePage): Promise<readonly NameBlocks[]> {
+    const start = within('j', ordinal)
     const rows = await this.#table.range(start + from, start + to, limit)
     return rows.map(([key, value]) => [key.slice(start.length) as ActorKey, (decode(value) as NameLine)[0]])
   }
 
-  async due(order: number, [at, actor]: Due, limit: number): Promise<readonly Due[]> {
-    const start = within('t', order)
+  async due(ordinal: number, [at, actor]: Due, limit: number): Promise<readonly Due[]> {
+    const start = within('t', ordinal)
     const rows = await this.#table.range(`${start}${digits(at)}${actor}\0`, start + LAST, limit)
     const name = start.length + DIGITS
     return rows.map(([key]) => [
@@ -193,10 +193,10 @@ export class ColdSegmentIndex {
     ])
   }
 
-  async summary(order: number): Promise<Summary> {
-    const [value] = await this.#table.get([`s${order}`])
+  async summary(ordinal: number): Promise<Summary> {
+    const [value] = await this.#table.get([`s${ordinal}`])
     // An empty summary would let every shard drop the cold segment.
-    if (value === undefined) throw new Error(`cold segment ${order} has no summary`)
+    if (value === undefined) throw new Error(`cold segment ${ordinal} has no summary`)
     return decode(value) as Summary
   }
 }

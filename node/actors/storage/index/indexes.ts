@@ -66,7 +66,7 @@ export class Indexes {
   readonly #recent = new Map<LogKey, JournalIndex>()
   /** The cold segments that are complete on disk. A new object after each change, so that a reader can tell. */
   #onDisk: ReadonlyMap<LogKey, Extent> = new Map()
-  #orders: { readonly of: object; readonly all: readonly number[] } | undefined
+  #ordinals: { readonly of: object; readonly all: readonly number[] } | undefined
   #isLoaded = false
   /** The last revision of the journals with which the index on disk agreed. */
   #followed: object | undefined
@@ -286,7 +286,7 @@ export class Indexes {
   /** `actors`: only their newest traces are needed. */
   async #answer<Answer>(
     { journal, length }: Extent,
-    onDisk: (disk: ColdSegmentIndex, orders: readonly number[]) => Promise<Answer>,
+    onDisk: (disk: ColdSegmentIndex, ordinals: readonly number[]) => Promise<Answer>,
     inMemory: (index: JournalIndex) => Answer | Promise<Answer>,
     actors: readonly (ActorKey | undefined)[] = [undefined],
   ): Promise<Answer | undefined> {
@@ -311,12 +311,12 @@ export class Indexes {
   /** Only cold segments that were complete all the while count [only-complete-index]. */
   async #read<Answer>(
     journal: LogKey,
-    read: (disk: ColdSegmentIndex, orders: readonly number[]) => Promise<Answer>,
+    read: (disk: ColdSegmentIndex, ordinals: readonly number[]) => Promise<Answer>,
   ): Promise<Answer | undefined> {
     for (let before = this.#onDisk; before.has(journal); before = this.#onDisk) {
-      if (this.#orders?.of !== before)
-        this.#orders = { of: before, all: Array.from(before.values(), ({ order }) => order) }
-      const answer = read(this.#disk, this.#orders.all)
+      if (this.#ordinals?.of !== before)
+        this.#ordinals = { of: before, all: Array.from(before.values(), ({ order }) => order) }
+      const answer = read(this.#disk, this.#ordinals.all)
       await answer.catch(() => {}) // it may fail only because its rows were removed meanwhile
       if (before === this.#onDisk) return this.#guarded(answer)
     }

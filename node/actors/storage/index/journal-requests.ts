@@ -26,7 +26,7 @@ import type {
   Summary,
 } from './cold-segment-index.ts'
 
-/** The traces of some names in the journals with these opening orders. Traces in others do not count. */
+/** The traces of some names in the journals with these ordinals. Traces in others do not count. */
 export interface Rows {
   readonly orders: readonly number[]
   readonly rows: readonly NameRow[]

@@ -41,7 +41,7 @@ const SCAN = requestType(
   object<Scan>({ log: text(Number.POSITIVE_INFINITY, MARK_LENGTH), from: count, to: count }),
   list(bytes),
 )
-/** The retained journals whose opening order is below that one, the newest first. With a key, only that journal. */
+/** The retained journals whose ordinal is below that one, the newest first. With a key, only that journal. */
 const RETAINED = requestType(
   'retainedJournals',
   object<{ below: number; key: LogKey | null }>({ below: count, key: nullable(text()) }),

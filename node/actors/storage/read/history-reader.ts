@@ -76,7 +76,7 @@ export interface RecordedState extends StoredState {
 }
 
 interface LiveLines extends Lines {
-  /** The opening orders of the journals that could be read. */
+  /** The ordinals of the journals that could be read. */
   readonly orders: readonly number[]
 }
 
@@ -234,10 +234,10 @@ export class HistoryReader {
   ): Promise<readonly Uint8Array[] | undefined> {
     const links: RecordLink[] = []
     for (let next: Base | undefined = [line.copy.order, line.epoch, line.sequence]; next !== undefined; ) {
-      const [order, epoch, sequence]: Base = next
+      const [ordinal, epoch, sequence]: Base = next
       const record = { actor, incarnation, epoch, sequence }
       const link: RecordLink | undefined = await this.#linkIn(
-        order,
+        ordinal,
         record,
         search,
         links.length === 0 ? line.copy : undefined,
@@ -251,19 +251,20 @@ export class HistoryReader {
 
   /** `known`: the copy in which the record was found, whose length need not be asked for again. */
   async #linkIn(
-    order: number,
+    ordinal: number,
     record: RecordId,
     search: HistorySearch,
     known: JournalCopy | undefined,
   ): Promise<RecordLink | undefined> {
-    const live = () => this.#init.mesh.registry?.journals.values().find((journal) => journal.order === order)
+    const live = () =>
+      this.#init.mesh.registry?.journals.values().find((journal) => journal.order === ordinal)
     const journal = live()
-    if (journal === undefined) return search.linkIn(order, record)
+    if (journal === undefined) return search.linkIn(ordinal, record)
     try {
       return await linkUpTo(known ?? this.#copyOf(journal, await this.#lengthOf(journal)), record)
     } catch (error) {
       if (live() !== undefined) throw error
-      return search.linkIn(order, record) // It was retired meanwhile.
+      return search.linkIn(ordinal, record) // It was retired meanwhile.
     }
   }
 

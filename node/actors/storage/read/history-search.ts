@@ -33,7 +33,7 @@ export interface Lines {
   readonly unreadable: readonly string[]
 }
 
-/** The lowest and the highest opening order of the journals that may have missing records. */
+/** The lowest and the highest ordinal of the journals that may have missing records. */
 type Gap = readonly [least: number, most: number]
 const ANYWHERE: Gap = [0, Number.POSITIVE_INFINITY]
 
@@ -71,15 +71,15 @@ export class HistorySearch {
     this.#sources = sources
   }
 
-  /** Completes a page. `skipped`: the opening orders of the journals that it was read from. */
+  /** Completes a page. `skipped`: the ordinals of the journals that it was read from. */
   async complete(
     begun: readonly Found[],
     skipped: readonly number[],
     request: HistoryRequest,
   ): Promise<Lines> {
     let found = begun
-    /** By opening order. A copy may lack its end, so a longer one is read, too. */
-    const lengths = new Map(skipped.map((order) => [order, Number.POSITIVE_INFINITY]))
+    /** By ordinal. A copy may lack its end, so a longer one is read, too. */
+    const lengths = new Map(skipped.map((ordinal) => [ordinal, Number.POSITIVE_INFINITY]))
     const failures: (readonly [JournalCopy, string])[] = []
     const unreadable: string[] = []
     const isWanted = ({ order, length }: JournalCopy): boolean =>
@@ -110,13 +110,13 @@ export class HistorySearch {
     return { found, unreadable: isComplete() ? [] : [...new Set([...unreadable, ...reasons])] }
   }
 
-  /** The link of a record in the journal with that opening order. Undefined if it is gone. Throws if that is not known. */
-  async linkIn(order: number, record: RecordId): Promise<RecordLink | undefined> {
+  /** The link of a record in the journal with that ordinal. Undefined if it is gone. Throws if that is not known. */
+  async linkIn(ordinal: number, record: RecordId): Promise<RecordLink | undefined> {
     const reasons: string[] = []
     for (const source of this.#sources) {
       const { copies, unreadable } = await source()
       reasons.push(...unreadable)
-      for (const copy of copies.filter((each) => each.order === order))
+      for (const copy of copies.filter((each) => each.order === ordinal))
         try {
           const link = await this.#from(copy, () => linkUpTo(copy, record))
           if (link !== undefined) return link

@@ -18,7 +18,7 @@ const ARCHIVE_MS = 5000
 
 /** The committed blocks of a journal, or the first of them. The methods are those of a {@link StoredLog}. */
 export interface JournalCopy extends Pick<StoredLog, 'names' | 'read' | 'lengthAt'> {
-  /** The journal's opening order. */
+  /** The journal's ordinal. */
   readonly order: number
   readonly length: number
   /** Copies with the same source are away together. */

@@ -50,7 +50,7 @@ export class SegmentUnreachable extends MeshUnavailableError {}
 
 const atOnce = async (): Promise<void> => {}
 
-/** The traces of one name in the journals with these opening orders. */
+/** The traces of one name in the journals with these ordinals. */
 export interface Traced {
   readonly orders: ReadonlySet<number>
   readonly traces: readonly PlacedTrace[]
@@ -58,8 +58,8 @@ export interface Traced {
 
 const sets = new WeakMap<readonly number[], ReadonlySet<number>>()
 /** The index on disk answers with the same list until its cold segments change. */
-const setOf = (orders: readonly number[]): ReadonlySet<number> =>
-  sets.get(orders) ?? sets.set(orders, new Set(orders)).get(orders)!
+const setOf = (ordinals: readonly number[]): ReadonlySet<number> =>
+  sets.get(ordinals) ?? sets.set(ordinals, new Set(ordinals)).get(ordinals)!
 
 /** Without the other fields of a segment, which would travel with each request. */
 const extentOf = ({ journal, order, length }: Extent): Extent => ({ journal, order, length })

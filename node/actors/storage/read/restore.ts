@@ -125,14 +125,14 @@ async function linkBefore(
   segments: readonly Segment[],
   tracesIn: TracesIn,
 ): Promise<Link | undefined> {
-  const [order, epoch, sequence] = next.base!
+  const [ordinal, epoch, sequence] = next.base!
   const hasBase = (trace: PlacedTrace): boolean =>
-    trace.order === order &&
+    trace.order === ordinal &&
     trace.incarnation === next.incarnation &&
     trace.epoch === epoch &&
     (trace.base?.[2] ?? 0) < sequence &&
     sequence <= trace.sequence
-  for (const segment of segments.filter((each) => each.order === order)) {
+  for (const segment of segments.filter((each) => each.order === ordinal)) {
     const trace = (await tracesIn(segment))?.find(hasBase)
     if (trace === undefined || trace.blocks.at(-1)! >= segment.length) continue // [read-only-committed]
     const before = trace.base && (await linkBefore(trace, segments, tracesIn))

@@ -176,7 +176,7 @@ export class JournalWriter {
   }
 
   /** Undefined if the journal is retired. */
-  readonly orderOf = (journal: LogKey): number | undefined =>
+  readonly ordinalOf = (journal: LogKey): number | undefined =>
     this.#init.mesh.registry?.journals.get(journal)?.order
 
   /** Whether an accepted loss has taken some of the link's blocks. */
@@ -194,7 +194,7 @@ export class JournalWriter {
       const journal = registry.journals.get(link.journal)!
       if (!sameClass(journal.class, wanted) || hasToGo(registry, journal)) return undefined
     }
-    return [this.orderOf(last.journal)!, last.epoch, last.sequence]
+    return [this.ordinalOf(last.journal)!, last.epoch, last.sequence]
   }
 
   /** Whether all earlier journals of its class have their final length. Then they are segments of the shards here. */
