@@ -309,7 +309,7 @@ export class MeshCore {
       case 'storeVoid':
         return env.voided(input.op)
       case 'damaged':
-        return this.#damage.found(input.log, input.index)
+        return this.#damage.found(input.log, input.blockNumber)
       case 'command':
         return this.#parts.issuer.request(input.token, input.command)
       case 'catchUp':

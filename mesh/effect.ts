@@ -55,7 +55,7 @@ export interface StoreResults {
   ingest: number | null
   prove: readonly Uint8Array[]
   read: readonly Uint8Array[]
-  verify: readonly { readonly index: number; readonly block: Uint8Array }[] | null
+  verify: readonly { readonly blockNumber: number; readonly block: Uint8Array }[] | null
   hash: string
   sync: undefined
   persist: undefined
@@ -99,7 +99,7 @@ export type Effect =
       readonly class: JournalClass
     }
   | { readonly type: 'journalFailed'; readonly token: number; readonly why: string }
-  | { readonly type: 'appended'; readonly token: number; readonly index: number }
+  | { readonly type: 'appended'; readonly token: number; readonly blockNumber: number }
   /** The block will never be acknowledged: its journal was closed without it. */
   | { readonly type: 'abandoned'; readonly token: number }
   | { readonly type: 'confirmed'; readonly token: number }

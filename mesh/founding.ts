@@ -51,9 +51,9 @@ export function foundMesh(
     }
     // The log is on disk before the pointer, so that a founder that returns finds the log that its pointer names.
     logs.hold(key, 'registry', 0, () => {
-      for (const [index, block] of blocks.entries())
+      for (const [blockNumber, block] of blocks.entries())
         env.append(key, block, ({ length }) => {
-          if (index < blocks.length - 1) return
+          if (blockNumber < blocks.length - 1) return
           logs.wrote(key, length)
           then(first, length)
         })

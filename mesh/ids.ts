@@ -28,7 +28,7 @@ export const peerOfBoot = (boot: BootId): PeerId => boot.slice(0, boot.indexOf('
 export const actorKey = (type: string, name: string): ActorKey => `${type}/${name}` as ActorKey
 export const parseActorKey = (text: string): ActorKey => text as ActorKey
 export const shardKey = (type: string, n: number): ActorKey => `${type} shard ${n}` as ActorKey
-export const indexOfShard = (key: ActorKey): number => Number(key.slice(key.lastIndexOf(' ')))
+export const numberOfShard = (key: ActorKey): number => Number(key.slice(key.lastIndexOf(' ')))
 export const isHashed = (key: ActorKey): boolean => !key.includes('/')
 export const typeOfActor = (key: ActorKey): string => key.slice(0, key.indexOf(isHashed(key) ? ' ' : '/'))
 export const nameOfActor = (key: ActorKey): string => key.slice(key.indexOf('/') + 1)

@@ -29,7 +29,7 @@ export type Input =
   /** The operation was about a log, or blocks of it, that this store does not have (any more). */
   | { readonly type: 'storeVoid'; readonly op: number }
   /** The store cannot read that block. Any read can report this. */
-  | { readonly type: 'damaged'; readonly log: LogKey; readonly index: number }
+  | { readonly type: 'damaged'; readonly log: LogKey; readonly blockNumber: number }
   | { readonly type: 'command'; readonly token: number; readonly command: Command }
   /** Answered like a command, once this peer has applied all that was committed before. */
   | { readonly type: 'catchUp'; readonly token: number }

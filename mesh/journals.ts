@@ -28,8 +28,8 @@ import type { MeshSettings } from './settings.ts'
 interface Written {
   readonly writer: LogWriter
   readonly class: JournalClass
-  /** Append tokens by block index, answered in order. */
-  readonly waiting: { index: number; token: number }[]
+  /** Append tokens by block number, answered in order. */
+  readonly waiting: { blockNumber: number; token: number }[]
   readonly lost: Set<string>
   /** The settings, with the size that fits the mesh's data when it was opened. */
   readonly limits: MeshSettings
@@ -85,10 +85,10 @@ export class Journals {
     const journal = this.#written.get(key)
     // [no-append-after-close] The journal is gone, or its final length is fixed.
     if (!journal || journal.state === 'closing') return
-    const slot = { index: -1, token }
+    const slot = { blockNumber: -1, token }
     journal.waiting.push(slot)
-    journal.writer.append(block, (index) => {
-      slot.index = index
+    journal.writer.append(block, (blockNumber) => {
+      slot.blockNumber = blockNumber
     })
     // Count a large record as live. Otherwise a large snapshot would roll the journal half-way, and start over.
     const { size, known } = journal.alive
@@ -254,10 +254,10 @@ export class Journals {
     const waiting = this.#written.get(key)?.waiting
     if (!waiting) return
     while (waiting.length > 0) {
-      const { index, token } = waiting[0]!
-      if (index < 0 || index >= length) return
+      const { blockNumber, token } = waiting[0]!
+      if (blockNumber < 0 || blockNumber >= length) return
       waiting.shift()
-      this.#env.emit({ type: 'appended', token, index })
+      this.#env.emit({ type: 'appended', token, blockNumber })
     }
   }
 

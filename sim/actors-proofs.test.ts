@@ -93,18 +93,18 @@ test('no caller waits for ever if journals roll meanwhile', async () => {
 test('[resend-missed-blocks]: a replica that missed a block catches up while calls go on', async () => {
   const { at, one, caller } = await stage(4)
   const behind = at.replicas('a').find((peer) => peer !== one)!
-  let missed: { readonly log: LogKey; readonly index: number } | undefined
+  let missed: { readonly log: LogKey; readonly blockNumber: number } | undefined
   let held = 0
   at.mesh.network.fate = (from, to, message) => {
     if (message.kind === 'ack' && from === behind && message.log === missed?.log) held = message.length
     if (missed || message.kind !== 'append' || from !== one || to !== behind) return 0
     if (message.proofs.length === 0) return 0
-    missed = { log: message.log, index: message.from }
+    missed = { log: message.log, blockNumber: message.from }
     return 'lost'
   }
   const until = at.mesh.clock.now + 4 * defaultMeshSettings.resendMs
   for (let n = 0; at.mesh.clock.now < until; n++) await at.mesh.await(proven(at, caller, `b${n}`))
-  expect(held).toBeGreaterThan(missed!.index + 5)
+  expect(held).toBeGreaterThan(missed!.blockNumber + 5)
 })
 
 test('[resend-missed-blocks]: a replica with a slow disk gets no block twice while calls go on', async () => {

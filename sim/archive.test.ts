@@ -44,9 +44,9 @@ async function restored(at: ActorMesh, reader: ArchiveReader, time: number | und
   const moment = await reader.moment(time)
   const blocks: PlacedBlock[] = []
   for (const journal of moment.registry.journals.values()) {
-    let index = 0
+    let blockNumber = 0
     for await (const some of reader.log(journal.key).scan(0, lengthOf(journal)))
-      for (const block of some) blocks.push({ log: journal.key, index: index++, block })
+      for (const block of some) blocks.push({ log: journal.key, blockNumber: blockNumber++, block })
   }
   expect(blocks.filter(({ block }) => stampOf(block)! > moment.stamp)).toEqual([])
   const replayer = {

@@ -41,10 +41,10 @@ test('a journal acknowledges, survives its host, and its boot is recovered', asy
   const { mesh, ids } = await started(5, 2)
   const host = mesh.peers.get(ids[3]!)!
   const journal = await mesh.await(host.driver.journal(three))
-  const indexes = await mesh.await(
+  const blockNumbers = await mesh.await(
     Promise.all([1, 2, 3].map((byte) => journal.append(new Uint8Array([byte])))),
   )
-  expect(indexes).toEqual([0, 1, 2])
+  expect(blockNumbers).toEqual([0, 1, 2])
   await mesh.await(journal.confirm())
   const { boot } = host.driver
   mesh.kill(host.id)

@@ -60,8 +60,8 @@ export class Oracle {
         }
         look()
         journal.append(new Uint8Array(20)).then(
-          (index) => {
-            const length = index + 1
+          (blockNumber) => {
+            const length = blockNumber + 1
             if (mesh.peers.get(peer.id) !== peer) return
             this.lastWrite.set(peer, mesh.clock.now)
             this.onAcknowledged?.(peer, journal.key, length)

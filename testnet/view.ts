@@ -2,7 +2,7 @@
 
 import { actorKey } from '../mesh/ids.ts'
 import { actorsIn } from '../mesh/registry/reports.ts'
-import { shardIndexOf } from '../mesh/registry/shard-table.ts'
+import { shardNumberOf } from '../mesh/registry/shard-table.ts'
 import type { GroupStatus } from '../node/api/status.ts'
 import type { PeerSnapshot } from './ipc.ts'
 
@@ -72,7 +72,7 @@ export function groupOf({ groups }: SeenMesh, type: string, name: string): Group
   const alike = groups.filter((group) => group.type === type)
   return (
     alike.find((group) => group.name === name) ??
-    alike.find(({ shard }) => shard && shard.index === shardIndexOf(actorKey(type, name), shard.of))
+    alike.find(({ shard }) => shard && shard.index === shardNumberOf(actorKey(type, name), shard.of))
   )
 }
 

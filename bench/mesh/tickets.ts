@@ -1,7 +1,7 @@
 // The jobs of a peer of an issue tracker, with default settings.
 
 import { actorKey } from '../../mesh/ids.ts'
-import { shardIndexOf } from '../../mesh/registry/shard-table.ts'
+import { shardNumberOf } from '../../mesh/registry/shard-table.ts'
 import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../../node/index.ts'
 import { drive, each, type Plan } from '../harness/drive.ts'
 
@@ -77,7 +77,7 @@ export async function file(
   const { type, count, from, to, owners } = plan
   await each(to - from, IN_FLIGHT, async (offset) => {
     const n = from + offset
-    if (owners && owners[shardIndexOf(actorKey(type, nameOf(n)), owners.length)] !== node.name) return
+    if (owners && owners[shardNumberOf(actorKey(type, nameOf(n)), owners.length)] !== node.name) return
     await node.call(type, nameOf(n), 'file', [n, userOf(n, count)], PATIENT)
   })
 }

@@ -250,16 +250,16 @@ export class StoredLog {
   }
 
   /** Those blocks, which must be ascending. Their frames are all fetched at once. */
-  async read(indexes: readonly number[]): Promise<readonly Uint8Array[]> {
+  async read(blockNumbers: readonly number[]): Promise<readonly Uint8Array[]> {
     const frames = await this.frames()
-    const places = indexes.map((at) => this.#frameWith(frames, at))
+    const places = blockNumbers.map((at) => this.#frameWith(frames, at))
     const wanted = [...new Set(places)]
     const read = await this.#store.read(
       wanted.map((n) => frames[n]![0]),
       frameContent,
     )
     const byFrame = new Map(wanted.map((n, at) => [n, read[at]!]))
-    return indexes.map((at, n) => byFrame.get(places[n]!)!.at(at - frames[places[n]!]![1])!)
+    return blockNumbers.map((at, n) => byFrame.get(places[n]!)!.at(at - frames[places[n]!]![1])!)
   }
 
   /** The blocks from `from` up to `to`, a few megabytes at a time. The next ones are fetched meanwhile. */

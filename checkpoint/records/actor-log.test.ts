@@ -50,9 +50,9 @@ const change: fc.Arbitrary<Change> = fc.oneof(
   ),
   fc.constant<Change>((state) => void state.list.shift()),
   fc.nat(5).map(
-    (index): Change =>
+    (blockNumber): Change =>
       (state) =>
-        void state.list.splice(index, 1, 7, 8),
+        void state.list.splice(blockNumber, 1, 7, 8),
   ),
   fc.nat(5).map(
     (item): Change =>
@@ -122,15 +122,15 @@ describe('actor log', () => {
   // The batcher puts a record that was left over into the next block, together with the newer ones.
   test('records that are taken one by one into the same block are read back once', () => {
     const log = makeLog(initial())
-    const blocks = [1, 2, 2].map((records, index) => {
+    const blocks = [1, 2, 2].map((records, blockNumber) => {
       const parts = Array.from({ length: records }).flatMap(() => {
-        commit(log, log.sequence, ({ list }) => void list.push(index))
+        commit(log, log.sequence, ({ list }) => void list.push(blockNumber))
         return log.take(J).flatMap((record) => cut(record))
       })
-      for (const { sequence } of parts) log.acknowledged(sequence, J, index)
+      for (const { sequence } of parts) log.acknowledged(sequence, J, blockNumber)
       return encodeBlock(parts)
     })
-    const read = log.written!.blocks.map((index) => blocks[index]!)
+    const read = log.written!.blocks.map((blockNumber) => blocks[blockNumber]!)
     expect(replay(life, read)?.state).toEqual(log.state)
   })
 
@@ -311,7 +311,7 @@ describe('actor log', () => {
     log.acknowledged(first!.head.sequence, J, 0)
     await new Promise(setImmediate)
     log.acknowledged(again!.head.sequence, J, 1)
-    expect(await released).toEqual({ journal: J, index: 1 })
+    expect(await released).toEqual({ journal: J, blockNumber: 1 })
   })
 
   test('[rewrite-after-roll] a roll asks for one snapshot, and only if records of that journal are not acknowledged', () => {
@@ -453,7 +453,7 @@ describe('actor log', () => {
     const second = log.writeSnapshot()
     log.acknowledged(1, J, 0)
     await first
-    expect(log.position).toEqual({ journal: J, index: 0 })
+    expect(log.position).toEqual({ journal: J, blockNumber: 0 })
     log.fail(new Error('fenced'))
     await expect(second).rejects.toThrow('fenced')
     await expect(log.whenDurable(1)).rejects.toThrow('fenced')

@@ -69,7 +69,7 @@ const MOST_BLOCKS = 9
 /** The place of an acknowledged record. */
 export interface Position {
   readonly journal: LogKey
-  readonly index: number
+  readonly blockNumber: number
 }
 
 interface Pending {
@@ -807,16 +807,16 @@ export class ActorLog implements RecordSource {
     this.#chain = new Chain(bytes)
   }
 
-  acknowledged(sequence: number, journal: LogKey, index: number, blockBytes = 0, blocks = 1): void {
+  acknowledged(sequence: number, journal: LogKey, blockNumber: number, blockBytes = 0, blocks = 1): void {
     if (this.#failure !== undefined || sequence <= this.#durable) return
     invariant(sequence <= this.#sequence, 'only records that were made are acknowledged', this.#options.owner)
     this.#chain.addBlock(blockBytes)
-    this.#end.acknowledged(journal, this.#options.life.epoch, sequence, index + 1 - blocks, index)
+    this.#end.acknowledged(journal, this.#options.life.epoch, sequence, blockNumber + 1 - blocks, blockNumber)
     this.#durable = sequence
-    this.#position = { journal, index }
+    this.#position = { journal, blockNumber }
     if (typeof this.#changedAt === 'number' && this.#changedAt <= sequence) {
       const ordinal = this.#options.ordinalOf?.(journal)
-      if (ordinal !== undefined) this.#changedAt = [ordinal, index]
+      if (ordinal !== undefined) this.#changedAt = [ordinal, blockNumber]
     }
     while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.sequence <= sequence) {
       const { copy } = this.#unacknowledged.shift()!

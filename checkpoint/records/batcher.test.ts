@@ -8,7 +8,7 @@ class FakeJournal implements BlockLog {
   rolled = false
   readonly blocks: Uint8Array[] = []
   readonly #answers: {
-    readonly resolve: (index: number) => void
+    readonly resolve: (blockNumber: number) => void
     readonly reject: (error: Error) => void
   }[] = []
   constructor(name: string) {
@@ -51,8 +51,8 @@ class Source implements RecordSource {
       body: new Uint8Array(bytes),
     }))
   }
-  acknowledged(sequence: number, journal: string, index: number): void {
-    this.acks.push(`${sequence}@${journal}[${index}]`)
+  acknowledged(sequence: number, journal: string, blockNumber: number): void {
+    this.acks.push(`${sequence}@${journal}[${blockNumber}]`)
   }
   cutOff(journal: string): void {
     this.cuts.push(journal)

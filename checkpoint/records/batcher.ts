@@ -41,8 +41,14 @@ export interface RecordSource {
    * formed.
    */
   take(journal: LogKey): readonly EncodedRecord[]
-  /** The records of one `take`, up to this sequence, are acknowledged. They span `blocks` up to `index`, which has that size. */
-  acknowledged(sequence: number, journal: LogKey, index: number, blockBytes: number, blocks: number): void
+  /** The records of one `take`, up to this sequence, are acknowledged. They span `blocks` up to `blockNumber`, which has that size. */
+  acknowledged(
+    sequence: number,
+    journal: LogKey,
+    blockNumber: number,
+    blockBytes: number,
+    blocks: number,
+  ): void
   /** The journal has rolled before all taken records were in it, so `take` must make up for them. */
   cutOff(journal: LogKey): void
 }
@@ -98,7 +104,7 @@ interface Sent {
   readonly changes: number
   readonly at: number
   /** Defined once it is acknowledged. */
-  index: number | undefined
+  blockNumber: number | undefined
 }
 
 /** What is in flight in one journal. */
@@ -252,7 +258,7 @@ export class Batcher {
     const parts = pieces.map((piece) => piece.part)
     const stamp = this.#options.stamp()
     const block = encodeBlock(parts, stamp)
-    const sent: Sent = { pieces, bytes, changes, at: clock.now(), index: undefined }
+    const sent: Sent = { pieces, bytes, changes, at: clock.now(), blockNumber: undefined }
     if (this.#flight?.journal !== journal) this.#flight = { journal, sent: [], bytes: 0, changes: 0 }
     const flight = this.#flight
     flight.sent.push(sent)
@@ -260,15 +266,15 @@ export class Batcher {
     flight.changes += changes
     const { part } = pieces[0]! // a part of a large record fills its block
     journal.append(block, part.parts * part.bytes.length, parts, stamp).then(
-      (index) => {
-        sent.index = index
-        while (flight.sent[0]?.index !== undefined) this.#acknowledged(flight, flight.sent.shift()!) // [acks-in-order]
+      (blockNumber) => {
+        sent.blockNumber = blockNumber
+        while (flight.sent[0]?.blockNumber !== undefined) this.#acknowledged(flight, flight.sent.shift()!) // [acks-in-order]
       },
       (error: unknown) => this.#fail(error),
     )
   }
 
-  #acknowledged(flight: Flight, { pieces, bytes, changes, at, index }: Sent): void {
+  #acknowledged(flight: Flight, { pieces, bytes, changes, at, blockNumber }: Sent): void {
     const { clock, blockBytes } = this.#options
     flight.bytes -= bytes
     flight.changes -= changes
@@ -278,7 +284,7 @@ export class Batcher {
     // Lingering gains little for a large block, whose cost is mostly its bytes.
     if (bytes < blockBytes / 2) this.#awaitCallers(changes, clock.now() - at)
     for (const { done } of pieces)
-      done?.source.acknowledged(done.sequence, flight.journal.key, index!, bytes, done.blocks)
+      done?.source.acknowledged(done.sequence, flight.journal.key, blockNumber!, bytes, done.blocks)
     this.#schedule()
   }
 

@@ -18,7 +18,7 @@ export interface ActorEpoch {
 }
 
 /** Gets each block that was read back for a state. */
-export type KeepBlock = (journal: LogKey, index: number, block: Uint8Array) => void
+export type KeepBlock = (journal: LogKey, blockNumber: number, block: Uint8Array) => void
 
 /** Bytes read at a time while scanning, to limit memory. */
 const SCAN_BYTES = 512 * 1024

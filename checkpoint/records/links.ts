@@ -80,8 +80,8 @@ export class ChainEnd {
     this.#held?.push(delta)
   }
 
-  /** The records up to `sequence` are acknowledged. The latest ones are in the blocks from `first` to `index`. */
-  acknowledged(journal: LogKey, epoch: number, sequence: number, first: number, index: number): void {
+  /** The records up to `sequence` are acknowledged. The latest ones are in the blocks from `first` to `blockNumber`. */
+  acknowledged(journal: LogKey, epoch: number, sequence: number, first: number, blockNumber: number): void {
     if (this.#begun !== undefined) {
       if (sequence < this.#begun) return // [base-is-in-last-link]
       this.#begun = undefined
@@ -89,7 +89,7 @@ export class ChainEnd {
     }
     const last = this.#last!
     last.sequence = sequence
-    for (let block = Math.max(first, last.blocks.at(-1)! + 1); block <= index; block++)
+    for (let block = Math.max(first, last.blocks.at(-1)! + 1); block <= blockNumber; block++)
       last.blocks.push(block)
     if (this.#tail.length > 0) this.#tail = this.#tail.filter(([each]) => each > sequence) // [base-is-acknowledged]
   }

@@ -377,12 +377,12 @@ describe('damage while the store is open', () => {
     const { store, proofs, log } = await rotten(kind)
     const heard = vi.fn()
     store.onDamage(heard)
-    const index = expect.toSatisfy((at: number) => at > 16 && at <= 20) // A table's checksum covers several blocks.
-    await expect(store.read(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', log, index })
-    await expect(store.prove(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', log, index })
+    const blockNumber = expect.toSatisfy((at: number) => at > 16 && at <= 20) // A table's checksum covers several blocks.
+    await expect(store.read(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', log, blockNumber })
+    await expect(store.prove(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', log, blockNumber })
     expect(heard.mock.calls).toEqual([
-      [log, index],
-      [log, index],
+      [log, blockNumber],
+      [log, blockNumber],
     ])
     expect(await store.read(log, 0, 40, 20_000)).not.toEqual([])
     expect(await store.read(log, 25, 40)).toHaveLength(15)
@@ -392,8 +392,8 @@ describe('damage while the store is open', () => {
 
   it('takes the proof of the block before it, and what is left can be proved', async () => {
     const { store, log } = await rotten('blob')
-    await expect(store.read(log, 0, 40)).rejects.toMatchObject({ index: 20 })
-    await expect(store.prove(log, 0, 20)).rejects.toMatchObject({ code: 'COPY_DAMAGED', index: 19 })
+    await expect(store.read(log, 0, 40)).rejects.toMatchObject({ blockNumber: 20 })
+    await expect(store.prove(log, 0, 20)).rejects.toMatchObject({ code: 'COPY_DAMAGED', blockNumber: 19 })
     expect(await store.prove(log, 0, 19)).toHaveLength(19)
     await store.close()
   })

@@ -75,16 +75,16 @@ export class StoreDamagedError extends StoreError {
 export class DamagedCopyError extends StoreError {
   readonly log: LogKey
   /** The first block that is known to be unreadable, or without a proof; 0 if the store cannot tell which. */
-  readonly index: number
+  readonly blockNumber: number
 
-  constructor(log: LogKey, index: number, cause?: unknown) {
+  constructor(log: LogKey, blockNumber: number, cause?: unknown) {
     super(
       'COPY_DAMAGED',
-      `Block ${index} of log ${log.slice(0, 8)} is damaged on this disk. "mesh status" says whether another peer has it.`,
+      `Block ${blockNumber} of log ${log.slice(0, 8)} is damaged on this disk. "mesh status" says whether another peer has it.`,
       cause,
     )
     this.log = log
-    this.index = index
+    this.blockNumber = blockNumber
   }
 }
 

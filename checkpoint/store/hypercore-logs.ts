@@ -223,8 +223,8 @@ export class HypercoreLogs {
     const unreadable = new Map<LogKey, number>()
     for (const source of sources) {
       const target = await this.#core(source.key, writerOf(source))
-      const index = await copyCore(source, target)
-      if (index !== undefined) unreadable.set(nameOf(source), index)
+      const blockNumber = await copyCore(source, target)
+      if (blockNumber !== undefined) unreadable.set(nameOf(source), blockNumber)
       await forget(target)
     }
     return unreadable
@@ -306,7 +306,7 @@ async function forget(core: Hypercore): Promise<void> {
 const nameOf = (core: Hypercore): LogKey => core.key.toString('hex') as LogKey
 const writerOf = (core: Hypercore): Buffer => core.manifest!.signers[0]!.publicKey
 
-/** Copies the readable blocks and tree nodes [salvage-keeps-length]. Returns the first unreadable index. */
+/** Copies the readable blocks and tree nodes [salvage-keeps-length]. Returns the first unreadable block. */
 async function copyCore(source: Hypercore, target: Hypercore): Promise<number | undefined> {
   const { length, byteLength, roots, signature, storage } = source.core.state
   const tree = treeOf(roots, length)
@@ -405,14 +405,14 @@ export class OpenLog {
   /** Signs the next block and returns its proof. */
   append(block: Uint8Array): Buffer {
     if (this.#signer === undefined) throw new Error('append to a log of another writer')
-    const { length: index, roots, signature: seam } = this.#head
+    const { length: blockNumber, roots, signature: seam } = this.#head
     const stored = Buffer.concat(seam === null ? [block] : [seam, block])
-    const tree = treeOf(roots, index)
+    const tree = treeOf(roots, blockNumber)
     tree.append(stored)
     const signature = this.#signer.sign(tree)
     this.#head = { length: tree.length, roots: tree.roots, signature }
     this.#waiting.push(stored)
-    return encodeProof({ publicKey: this.#publicKey, index, signature, roots, stored })
+    return encodeProof({ publicKey: this.#publicKey, blockNumber, signature, roots, stored })
   }
 
   /**
@@ -432,7 +432,7 @@ export class OpenLog {
     for (const { stored } of run) tree.append(stored)
     await this.#shared.gate.pass(() => {
       const writer = this.core.core.state.storage.write()
-      for (const { index, stored } of run) writer.putBlock(index, stored)
+      for (const { blockNumber, stored } of run) writer.putBlock(blockNumber, stored)
       for (const node of tree.nodes) writer.putTreeNode(node)
       return writer.flush()
     })
@@ -473,8 +473,8 @@ export class OpenLog {
   async read(from: number, to: number, maxBytes: number): Promise<Buffer[]> {
     const blocks: Buffer[] = []
     let bytes = 0
-    for await (const [index, stored] of this.#stored(from, Math.min(to, this.length), maxBytes)) {
-      const block = blockOf(index, stored)
+    for await (const [blockNumber, stored] of this.#stored(from, Math.min(to, this.length), maxBytes)) {
+      const block = blockOf(blockNumber, stored)
       bytes += block.byteLength
       blocks.push(block)
       if (bytes >= maxBytes) break
@@ -489,17 +489,17 @@ export class OpenLog {
     const publicKey = this.#publicKey
     const proofs: Buffer[] = []
     let bytes = 0
-    let waiting: { index: number; roots: Proof['roots']; stored: Buffer } | undefined
+    let waiting: { blockNumber: number; roots: Proof['roots']; stored: Buffer } | undefined
     // The seam of the next block proves each block; the signature of the log proves the last one.
-    for await (const [index, stored] of this.#stored(
+    for await (const [blockNumber, stored] of this.#stored(
       from,
       Math.min(end + 1, this.length),
       maxBytes,
       end - 1,
     )) {
-      if (waiting !== undefined && !add(seamOf(index, stored))) return proofs
+      if (waiting !== undefined && !add(seamOf(blockNumber, stored))) return proofs
       if (proofs.length > 0 && bytes + stored.byteLength > maxBytes) return proofs
-      waiting = { index, roots: [...tree.roots], stored }
+      waiting = { blockNumber, roots: [...tree.roots], stored }
       tree.append(stored)
     }
     if (end === this.length && this.#head.signature !== null) add(this.#head.signature)
@@ -532,9 +532,9 @@ export class OpenLog {
     )
   }
 
-  #unreadable(index: number, cause?: unknown): unknown {
+  #unreadable(blockNumber: number, cause?: unknown): unknown {
     if (cause !== undefined && !isDamage(cause)) return cause
-    return new DamagedCopyError(nameOf(this.core), index, cause)
+    return new DamagedCopyError(nameOf(this.core), blockNumber, cause)
   }
 
   /**

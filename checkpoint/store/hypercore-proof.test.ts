@@ -16,7 +16,7 @@ it('decodes what it encoded, for every shape of tree', async () => {
     const { proof } = await store.append(log, randomBytes(i))
     const decoded = decodeProof(proof)
     expect(Buffer.compare(encodeProof(decoded), proof)).toBe(0)
-    expect([decoded.index, blockOf(i, decoded.stored).byteLength]).toEqual([i, i])
+    expect([decoded.blockNumber, blockOf(i, decoded.stored).byteLength]).toEqual([i, i])
     verifyProofs(Buffer.from(log, 'hex'), [decoded])
     const tree = treeOf(decoded.roots, i)
     tree.append(decoded.stored)
@@ -30,7 +30,7 @@ it('rejects any bytes that are no proof with InvalidProof, and nothing else', ()
   const key = randomBytes(32)
   const anything = fc.oneof(
     fc.uint8Array({ maxLength: 400 }),
-    // The right version and index 0 get past the first checks.
+    // The right version and block number 0 get past the first checks.
     fc.uint8Array({ minLength: 108, maxLength: 400 }).map((tail) => {
       const bytes = Buffer.concat([Buffer.from([1]), tail])
       bytes.fill(0, 33, 39)

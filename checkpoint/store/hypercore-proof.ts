@@ -1,12 +1,12 @@
 // A block on its way between two stores: the block, the writer's signature of the tree that ends with it, and the
 // roots of the tree before it. That is enough to verify the block against nothing but the key of its log, and costs
-// 176 bytes and 38 per root (one per set bit of the index). hypercore's own code hashes and verifies.
+// 176 bytes and 38 per root (one per set bit of the block number). hypercore's own code hashes and verifies.
 //
 // hypercore keeps only the newest signature of a log, but a copy that is behind needs the one of its own next length.
 // So every block but the first begins with the signature of the tree before it (the seam): any stretch of a log can be
 // proved block by block, and the signature of the last block of a run vouches for all blocks of the run.
 //
-// On the wire: version 1 byte, public key 32, index 6, signature 68, number of roots 1, roots (size 6, hash 32) each,
+// On the wire: version 1 byte, public key 32, block number 6, signature 68, number of roots 1, roots (size 6, hash 32) each,
 // the block as stored. Integers are big-endian.
 
 import Hypercore, { type KeyPair } from 'hypercore'
@@ -27,10 +27,10 @@ const HEADER_BYTES = 1 + KEY_BYTES + INTEGER_BYTES + SIGNATURE_BYTES + 1
 
 export interface Proof {
   readonly publicKey: Buffer
-  readonly index: number
-  /** Signature of the tree of `index` + 1 blocks. */
+  readonly blockNumber: number
+  /** Signature of the tree of `blockNumber` + 1 blocks. */
   readonly signature: Buffer
-  /** Roots of the tree of `index` blocks. */
+  /** Roots of the tree of `blockNumber` blocks. */
   readonly roots: readonly TreeNode[]
   /** The block in hypercore's format, which begins with the seam. */
   readonly stored: Buffer
@@ -69,18 +69,20 @@ export function signerOf(keyPair: KeyPair): Signer {
 }
 
 export const manifestOf = (publicKey: Buffer) => ({ version: 1, signers: [{ publicKey }] })
-export const seamBytes = (index: number): number => (index === 0 ? 0 : SIGNATURE_BYTES)
-export const seamOf = (index: number, stored: Buffer): Buffer => stored.subarray(0, seamBytes(index))
-export const blockOf = (index: number, stored: Buffer): Buffer => stored.subarray(seamBytes(index))
+export const seamBytes = (blockNumber: number): number => (blockNumber === 0 ? 0 : SIGNATURE_BYTES)
+export const seamOf = (blockNumber: number, stored: Buffer): Buffer =>
+  stored.subarray(0, seamBytes(blockNumber))
+export const blockOf = (blockNumber: number, stored: Buffer): Buffer =>
+  stored.subarray(seamBytes(blockNumber))
 
-export const proofBytes = (index: number, blockBytes: number): number =>
-  HEADER_BYTES + rootIndexes(index).length * ROOT_BYTES + seamBytes(index) + blockBytes
+export const proofBytes = (blockNumber: number, blockBytes: number): number =>
+  HEADER_BYTES + rootPositions(blockNumber).length * ROOT_BYTES + seamBytes(blockNumber) + blockBytes
 
 export function encodeProof(proof: Proof): Buffer {
   const bytes = Buffer.allocUnsafe(HEADER_BYTES + proof.roots.length * ROOT_BYTES + proof.stored.byteLength)
   bytes[0] = VERSION
   proof.publicKey.copy(bytes, 1)
-  bytes.writeUIntBE(proof.index, 1 + KEY_BYTES, INTEGER_BYTES)
+  bytes.writeUIntBE(proof.blockNumber, 1 + KEY_BYTES, INTEGER_BYTES)
   proof.signature.copy(bytes, 1 + KEY_BYTES + INTEGER_BYTES)
   bytes[HEADER_BYTES - 1] = proof.roots.length
   let at = HEADER_BYTES
@@ -99,19 +101,19 @@ export function decodeProof(input: Uint8Array): Proof {
   const bytes = Buffer.from(input.buffer, input.byteOffset, input.byteLength)
   if (bytes.byteLength < HEADER_BYTES) throw new InvalidProofError('it is too short')
   if (bytes[0] !== VERSION) throw new InvalidProofError('its version is unknown')
-  const index = bytes.readUIntBE(1 + KEY_BYTES, INTEGER_BYTES)
+  const blockNumber = bytes.readUIntBE(1 + KEY_BYTES, INTEGER_BYTES)
   const signature = bytes.subarray(1 + KEY_BYTES + INTEGER_BYTES, HEADER_BYTES - 1)
-  const indexes = rootIndexes(index)
-  if (bytes[HEADER_BYTES - 1] !== indexes.length)
+  const positions = rootPositions(blockNumber)
+  if (bytes[HEADER_BYTES - 1] !== positions.length)
     throw new InvalidProofError('it has a wrong number of roots')
-  const start = HEADER_BYTES + indexes.length * ROOT_BYTES
+  const start = HEADER_BYTES + positions.length * ROOT_BYTES
   const stored = bytes.subarray(start)
-  if (bytes.byteLength < start + seamBytes(index)) throw new InvalidProofError('it is cut short')
-  if (stored.byteLength > seamBytes(index) + MAX_BLOCK_BYTES)
+  if (bytes.byteLength < start + seamBytes(blockNumber)) throw new InvalidProofError('it is cut short')
+  if (stored.byteLength > seamBytes(blockNumber) + MAX_BLOCK_BYTES)
     throw new InvalidProofError('its block is too large')
   if (!isSingleSignature(signature)) throw new InvalidProofError('its signature is malformed')
-  const roots = indexes.map((node, i) => readRoot(bytes, HEADER_BYTES + i * ROOT_BYTES, node))
-  return { publicKey: bytes.subarray(1, 1 + KEY_BYTES), index, signature, roots, stored }
+  const roots = positions.map((node, i) => readRoot(bytes, HEADER_BYTES + i * ROOT_BYTES, node))
+  return { publicKey: bytes.subarray(1, 1 + KEY_BYTES), blockNumber, signature, roots, stored }
 }
 
 /**
@@ -120,11 +122,11 @@ export function decodeProof(input: Uint8Array): Proof {
  */
 export function verifyProofs(key: Buffer, proofs: readonly Proof[]): void {
   for (const [at, proof] of proofs.entries()) {
-    const { roots, index, stored, signature } = proof
-    const tree = treeOf(roots, index)
+    const { roots, blockNumber, stored, signature } = proof
+    const tree = treeOf(roots, blockNumber)
     tree.append(stored)
     const next = proofs[at + 1]
-    if (next?.index === index + 1 && sameRoots(tree.roots, next.roots)) continue
+    if (next?.blockNumber === blockNumber + 1 && sameRoots(tree.roots, next.roots)) continue
     if (!writerOfProof(key, proof).verifier.verify(tree, signature))
       throw new InvalidProofError('the signature is not of this block')
   }
@@ -141,10 +143,10 @@ export function writerOfProof(key: Buffer, { publicKey }: Proof): Writer {
 export function headAfter(head: Head, writer: Writer, run: readonly Proof[]): Head {
   const tree = treeOf(head.roots, head.length)
   let seam = head.signature ?? Buffer.alloc(0)
-  for (const { publicKey, roots, index, stored, signature } of run) {
+  for (const { publicKey, roots, blockNumber, stored, signature } of run) {
     if (!publicKey.equals(writer.publicKey)) throw new InvalidProofError("its writer is not the log's")
     if (!sameRoots(roots, tree.roots)) throw new InvalidProofError('its roots are not those of the log')
-    if (!seamOf(index, stored).equals(seam))
+    if (!seamOf(blockNumber, stored).equals(seam))
       throw new InvalidProofError('it does not follow the block before')
     tree.append(stored)
     seam = signature
@@ -156,10 +158,10 @@ export function headAfter(head: Head, writer: Writer, run: readonly Proof[]): He
 }
 
 /** The log before that block, as its proof describes it. {@link headAfter} verifies that, too. */
-export const headBefore = ({ index, roots, stored }: Proof): Head => ({
-  length: index,
+export const headBefore = ({ blockNumber, roots, stored }: Proof): Head => ({
+  length: blockNumber,
   roots,
-  signature: index === 0 ? null : seamOf(index, stored),
+  signature: blockNumber === 0 ? null : seamOf(blockNumber, stored),
 })
 
 /** A tree that can grow without any storage. */
@@ -183,16 +185,16 @@ function sameRoots(a: readonly TreeNode[], b: readonly TreeNode[]): boolean {
   )
 }
 
-/** Flat-tree indexes of the roots over `length` leaves: one full subtree for each set bit, largest first. */
-export function rootIndexes(length: number): number[] {
-  const indexes: number[] = []
+/** Flat-tree positions of the roots over `length` leaves: one full subtree for each set bit, largest first. */
+export function rootPositions(length: number): number[] {
+  const positions: number[] = []
   let leaves = 0
   for (let size = 2 ** 47; size >= 1; size /= 2) {
     if (length - leaves < size) continue
-    indexes.push(2 * leaves + size - 1)
+    positions.push(2 * leaves + size - 1)
     leaves += size
   }
-  return indexes
+  return positions
 }
 
 function readRoot(bytes: Buffer, at: number, index: number): TreeNode {

@@ -93,7 +93,7 @@ class HypercoreStore implements LogStore {
     this.#guard('Writing hard state failed', () => this.#persistPending()),
   )
   #pending: HardStatePatch[] = []
-  #damaged: (log: LogKey, index: number) => void = () => {}
+  #damaged: (log: LogKey, blockNumber: number) => void = () => {}
   #failure: StoreFailedError | undefined
   #closing: Promise<void> | undefined
 
@@ -160,7 +160,7 @@ class HypercoreStore implements LogStore {
     return this.#inTurn(log, async () => {
       const file = this.#segments.get(log)
       const open = file === undefined ? await this.#settled(log) : undefined
-      const held = decodeAll(proofs).filter(({ index }) => index < ((file ?? open)?.length ?? 0))
+      const held = decodeAll(proofs).filter(({ blockNumber }) => blockNumber < ((file ?? open)?.length ?? 0))
       if (file !== undefined) await untilRoom(() => file.overwrite(held))
       else if (open !== undefined && held.length > 0) {
         await open.overwrite(held)
@@ -176,9 +176,9 @@ class HypercoreStore implements LogStore {
     const file = this.#segments.get(log)
     const found = file === undefined ? await this.#find(log) : undefined
     const held = (file ?? found)?.length ?? 0
-    const run = decoded.filter((proof) => proof.index >= held)
+    const run = decoded.filter((proof) => proof.blockNumber >= held)
     const last = run.at(-1)
-    if (last === undefined || run.some((proof, i) => proof.index !== held + i)) return held
+    if (last === undefined || run.some((proof, i) => proof.blockNumber !== held + i)) return held
     if (file !== undefined || (found === undefined && end !== undefined))
       return untilRoom(() => this.#ingestIntoFile(log, run, end ?? 0))
     const open = found ?? (await this.#remember(log, await this.#logs.adopt(keyOf(log), last)))
@@ -187,13 +187,13 @@ class HypercoreStore implements LogStore {
     await this.#write(
       log,
       open,
-      proofs.filter((_, i) => decoded[i]!.index >= held),
+      proofs.filter((_, i) => decoded[i]!.blockNumber >= held),
     )
     return open.length
   }
 
   async #ingestIntoFile(log: LogKey, run: readonly Proof[], end: number): Promise<number> {
-    const { index: held } = run[0]!
+    const { blockNumber: held } = run[0]!
     let file = this.#segments.get(log)
     try {
       if (file === undefined || held + run.length > file.capacity) {
@@ -204,7 +204,7 @@ class HypercoreStore implements LogStore {
       await file.ingest(run)
     } catch (error) {
       if (!(error instanceof DamagedCopyError)) throw error
-      this.#damaged(log, error.index)
+      this.#damaged(log, error.blockNumber)
       return held
     }
     await file.finishIfFull()
@@ -256,7 +256,7 @@ class HypercoreStore implements LogStore {
     this.#assertOpen()
     const decoded = decodeAll(proofs)
     verifyProofs(keyOf(log), decoded)
-    return decoded.map(({ index, stored }) => ({ index, block: blockOf(index, stored) }))
+    return decoded.map(({ blockNumber, stored }) => ({ blockNumber, block: blockOf(blockNumber, stored) }))
   }
 
   async sync(): Promise<void> {
@@ -320,7 +320,7 @@ class HypercoreStore implements LogStore {
     await this.#garbage.purge()
   }
 
-  onDamage(listener: (log: LogKey, index: number) => void): void {
+  onDamage(listener: (log: LogKey, blockNumber: number) => void): void {
     this.#damaged = listener
     queueMicrotask(() => this.#report(this.#files.unreadable))
   }
@@ -377,7 +377,7 @@ class HypercoreStore implements LogStore {
   }
 
   #report(unreadable: Unreadable): void {
-    for (const [log, index] of unreadable) this.#damaged(log, index)
+    for (const [log, blockNumber] of unreadable) this.#damaged(log, blockNumber)
   }
 
   /** [serial-log-operations], [store-fails-for-good]. */
@@ -392,7 +392,7 @@ class HypercoreStore implements LogStore {
     try {
       return await work()
     } catch (error) {
-      if (error instanceof DamagedCopyError) this.#damaged(error.log, error.index)
+      if (error instanceof DamagedCopyError) this.#damaged(error.log, error.blockNumber)
       if (error instanceof StoreError) throw error
       this.#failure ??= new StoreFailedError(what, error)
       throw this.#failure

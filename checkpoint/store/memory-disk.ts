@@ -95,8 +95,8 @@ export class MemoryDisk {
   }
 
   /** Flips bits of a block. That goes unnoticed until the block is read. */
-  rot(log: LogKey, index: number): void {
-    const block = this.#written.get(log)?.[index]
+  rot(log: LogKey, blockNumber: number): void {
+    const block = this.#written.get(log)?.[blockNumber]
     if (block) this.#rotten.add(block)
   }
 
@@ -189,9 +189,9 @@ export class MemoryDisk {
   }
 
   /** Ends the rot of a block, if the log has it. */
-  rewrite(log: LogKey, index: number): void {
+  rewrite(log: LogKey, blockNumber: number): void {
     if (this.#fault === 'write') throw new Error('no space left on device')
-    const block = this.#written.get(log)?.[index]
+    const block = this.#written.get(log)?.[blockNumber]
     if (block) this.#rotten.delete(block)
   }
 

@@ -55,7 +55,7 @@ class MemoryStore implements LogStore {
   readonly #persisting = new SharedRun(() => this.#guard(() => this.#persistPending()))
   #pending: HardStatePatch[] = []
   #persistingNow: readonly HardStatePatch[] = []
-  #damaged: (log: LogKey, index: number) => void = () => {}
+  #damaged: (log: LogKey, blockNumber: number) => void = () => {}
   #failure: StoreFailedError | undefined
   #closing: Promise<void> | undefined
   #crashed = false
@@ -97,12 +97,12 @@ class MemoryStore implements LogStore {
       if (block.byteLength > MAX_BLOCK_BYTES) throw new BlockTooLargeError(block.byteLength, MAX_BLOCK_BYTES)
       if (!this.#writable.has(log)) throw new NotWritableError(log)
       const held = this.#held(log)
-      const index = held.length
+      const blockNumber = held.length
       const before = held.at(-1)?.hash ?? ''
       const copy = new Uint8Array(block)
       const appended = { block: copy, hash: chain(before, copy) }
       await this.#write('append', { kind: 'append', log, blocks: [appended] })
-      return { length: index + 1, proof: encodeMemoryProof(log, index, before, appended) }
+      return { length: blockNumber + 1, proof: encodeMemoryProof(log, blockNumber, before, appended) }
     })
   }
 
@@ -130,7 +130,7 @@ class MemoryStore implements LogStore {
     return this.#inTurn(log, async () => {
       const decoded = verifyAll(log, proofs)
       await this.#step('ingest', () => {
-        for (const { index } of decoded) this.#disk.rewrite(log, index)
+        for (const { blockNumber } of decoded) this.#disk.rewrite(log, blockNumber)
       })
       return this.#ingest(log, decoded)
     })
@@ -138,8 +138,8 @@ class MemoryStore implements LogStore {
 
   async #ingest(log: LogKey, decoded: ReturnType<typeof verifyAll>): Promise<number> {
     const held = this.#held(log).length
-    const run = decoded.filter((proof) => proof.index >= held)
-    if (run.length === 0 || run.some((proof, i) => proof.index !== held + i))
+    const run = decoded.filter((proof) => proof.blockNumber >= held)
+    if (run.length === 0 || run.some((proof, i) => proof.blockNumber !== held + i))
       return this.#step('read', () => held)
     let hash = this.#held(log).at(-1)?.hash ?? ''
     for (const proof of run) {
@@ -233,7 +233,7 @@ class MemoryStore implements LogStore {
     })
   }
 
-  onDamage(listener: (log: LogKey, index: number) => void): void {
+  onDamage(listener: (log: LogKey, blockNumber: number) => void): void {
     this.#damaged = listener
   }
 
@@ -319,7 +319,7 @@ class MemoryStore implements LogStore {
   #guard<Result>(work: () => Promise<Result>): Promise<Result> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure)
     return work().catch((error: unknown) => {
-      if (error instanceof DamagedCopyError) this.#damaged(error.log, error.index)
+      if (error instanceof DamagedCopyError) this.#damaged(error.log, error.blockNumber)
       if (error instanceof StoreError) throw error
       this.#failure ??= new StoreFailedError('The disk failed', error)
       throw this.#failure

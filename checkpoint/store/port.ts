@@ -23,7 +23,7 @@
 import type { HardStatePatch, LogKey, StoreHardState } from '../mesh-types.ts'
 
 export interface VerifiedBlock {
-  readonly index: number
+  readonly blockNumber: number
   readonly block: Uint8Array
 }
 
@@ -93,7 +93,7 @@ export interface LogStore {
   /** Resolves when no file has bytes of the logs that were dropped before. It rewrites those that have no file of their own. */
   purge(): Promise<void>
   /** Sets the one listener that hears of every DamagedCopy error, and of damage that the store meets by itself. */
-  onDamage(listener: (log: LogKey, index: number) => void): void
+  onDamage(listener: (log: LogKey, blockNumber: number) => void): void
   close(): Promise<void>
 }
 

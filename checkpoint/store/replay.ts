@@ -35,7 +35,7 @@ async function extend(logs: HypercoreLogs, key: Buffer, proofs: readonly Buffer[
   try {
     const run: Proof[] = []
     for (const proof of proofs.map(decodeProof))
-      if (proof.index === (open?.length ?? 0) + run.length) run.push(proof)
+      if (proof.blockNumber === (open?.length ?? 0) + run.length) run.push(proof)
     const last = run.at(-1)
     if (last === undefined) return
     open ??= await logs.adopt(key, last)

@@ -32,7 +32,7 @@ import {
   headBefore,
   type Proof,
   proofBytes,
-  rootIndexes,
+  rootPositions,
   SIGNATURE_BYTES,
   type Signer,
   seamBytes,
@@ -64,7 +64,7 @@ const NO_DESCRIPTOR_PAUSE_MS = 100
 type Stage = 'draft' | 'growing' | 'finished'
 
 interface Entry {
-  readonly index: number
+  readonly blockNumber: number
   /** Of the block with its seam before it and its signature behind it. */
   readonly start: number
   readonly end: number
@@ -145,8 +145,8 @@ export class SegmentFile {
   async #recoverFrom(from: number): Promise<void> {
     try {
       await this.#use('r', async (file) => {
-        for await (const { index, end } of this.#signed(file, from, this.capacity, () => true)) {
-          this.#length = index + 1
+        for await (const { blockNumber, end } of this.#signed(file, from, this.capacity, () => true)) {
+          this.#length = blockNumber + 1
           this.#bytes = end
         }
       })
@@ -215,13 +215,13 @@ export class SegmentFile {
     signature?.copy(data)
     let at = seam
     for (const [n, block] of blocks.entries()) {
-      const index = tree.length
+      const blockNumber = tree.length
       data.set(block, at)
-      const stored = data.subarray(at - seamBytes(index), at + block.byteLength)
+      const stored = data.subarray(at - seamBytes(blockNumber), at + block.byteLength)
       tree.append(stored)
       signature = signer.sign(tree)
       data.set(signature, at + block.byteLength)
-      const signed = { publicKey, index, stored, signature }
+      const signed = { publicKey, blockNumber, stored, signature }
       this.#encode(entries.subarray(n * ENTRY_BYTES), signed, this.#bytes + at - seam, tree.roots.at(-1)!)
       at += block.byteLength + SIGNATURE_BYTES
     }
@@ -245,12 +245,12 @@ export class SegmentFile {
     if (first === undefined) return
     const { entries, pieces, start } = this.#laidOut(headBefore(first), run)
     // The seam of the first block is the signature of the one before it.
-    const seam = seamOf(first.index, first.stored)
+    const seam = seamOf(first.blockNumber, first.stored)
     await this.#use('r+', async (file) => {
       // A file that was cut is repaired from its beginning, because a hole would hide the loss.
-      if (first.index > 0 && (await file.stat()).size < start) throw new DamagedCopyError(this.log, 0)
+      if (first.blockNumber > 0 && (await file.stat()).size < start) throw new DamagedCopyError(this.log, 0)
       await writePages(file, Buffer.concat([seam, ...pieces]), start - seam.byteLength)
-      await writePages(file, entries, first.index * ENTRY_BYTES)
+      await writePages(file, entries, first.blockNumber * ENTRY_BYTES)
       await syncBesideCalls(file)
     })
   }
@@ -264,7 +264,7 @@ export class SegmentFile {
     const pieces: Buffer[] = []
     let end = start
     for (const [n, proof] of run.entries()) {
-      const block = blockOf(proof.index, proof.stored)
+      const block = blockOf(proof.blockNumber, proof.stored)
       this.#encode(entries.subarray(n * ENTRY_BYTES), proof, end, (run[n + 1] ?? head).roots.at(-1)!)
       pieces.push(block, proof.signature)
       end += block.byteLength + SIGNATURE_BYTES
@@ -288,7 +288,8 @@ export class SegmentFile {
       const blocks: Buffer[] = []
       const wanted = this.#signed(file, from, Math.min(to, this.#length), (entry) => !isLast(entry) || 'last')
       // Copied, also because a cache that keeps one block must not keep all that was read with it.
-      for await (const { index, stored } of wanted) blocks.push(Buffer.from(blockOf(index, stored)))
+      for await (const { blockNumber, stored } of wanted)
+        blocks.push(Buffer.from(blockOf(blockNumber, stored)))
       return blocks
     })
   }
@@ -296,19 +297,19 @@ export class SegmentFile {
   async prove(from: number, to: number, maxBytes: number): Promise<Buffer[]> {
     if (from >= this.#length) return []
     let bytes = 0
-    const fits = ({ index, blockBytes }: Entry): boolean => {
-      bytes += proofBytes(index, blockBytes)
-      return index === from || bytes <= maxBytes
+    const fits = ({ blockNumber, blockBytes }: Entry): boolean => {
+      bytes += proofBytes(blockNumber, blockBytes)
+      return blockNumber === from || bytes <= maxBytes
     }
     return this.#use('r', async (file) => {
       const proofs: Buffer[] = []
       const roots = await this.#rootsAt(file, from)
       for await (const signed of this.#signed(file, from, Math.min(to, this.#length), fits)) {
-        const { publicKey, index, signature, stored, root } = signed
-        proofs.push(encodeProof({ publicKey, index, signature, roots, stored }))
-        const indexes = rootIndexes(index + 1)
-        roots.length = indexes.length - 1
-        roots.push({ index: indexes.at(-1)!, ...root })
+        const { publicKey, blockNumber, signature, stored, root } = signed
+        proofs.push(encodeProof({ publicKey, blockNumber, signature, roots, stored }))
+        const positions = rootPositions(blockNumber + 1)
+        roots.length = positions.length - 1
+        roots.push({ index: positions.at(-1)!, ...root })
       }
       return proofs
     })
@@ -325,8 +326,8 @@ export class SegmentFile {
   /** The roots of the tree of that many blocks. */
   #rootsAt(file: FileHandle, length: number): Promise<Proof['roots'][number][]> {
     let leaves = 0
-    const roots = rootIndexes(length).map(async (index) => {
-      leaves = index - leaves + 1 // A node lies in the middle of its leaves, which have the even indexes.
+    const roots = rootPositions(length).map(async (index) => {
+      leaves = index - leaves + 1 // A node lies in the middle of its leaves, which have the even positions.
       const last = leaves - 1
       const entry = this.#decode(await readAt(file, last * ENTRY_BYTES, ENTRY_BYTES), last)
       if (entry === undefined) throw new DamagedCopyError(this.log, last)
@@ -363,7 +364,7 @@ export class SegmentFile {
       for (const entry of window) {
         const bytes = data.subarray(entry.start - start, entry.end - start)
         // [segment-reads-are-checked]
-        if (crc32(bytes) !== entry.blockCheck) throw new DamagedCopyError(this.log, entry.index)
+        if (crc32(bytes) !== entry.blockCheck) throw new DamagedCopyError(this.log, entry.blockNumber)
         yield {
           ...entry,
           stored: bytes.subarray(0, -SIGNATURE_BYTES),
@@ -375,24 +376,24 @@ export class SegmentFile {
   }
 
   #encode(into: Buffer, proof: Omit<Proof, 'roots'>, start: number, root: Entry['root']): void {
-    const { index, stored, signature, publicKey } = proof
+    const { blockNumber, stored, signature, publicKey } = proof
     into.writeUIntBE(start, AT.start, 6)
-    into.writeUInt32BE(stored.byteLength - seamBytes(index), AT.bytes)
+    into.writeUInt32BE(stored.byteLength - seamBytes(blockNumber), AT.bytes)
     into.writeUIntBE(root.size, AT.rootSize, 6)
     into.set(root.hash, AT.rootHash)
     into.set(publicKey, AT.publicKey) // In each entry, so that no single bad byte takes all proofs.
     into.writeUInt32BE(crc32(signature, crc32(stored)), AT.blockCheck)
-    into.writeUInt32BE(this.#checkOf(into, index), AT.check)
+    into.writeUInt32BE(this.#checkOf(into, blockNumber), AT.check)
   }
 
   /** Undefined if it is cut off, or its checksum is wrong. */
-  #decode(bytes: Buffer, index: number): Entry | undefined {
+  #decode(bytes: Buffer, blockNumber: number): Entry | undefined {
     if (bytes.byteLength < ENTRY_BYTES) return undefined
-    if (bytes.readUInt32BE(AT.check) !== this.#checkOf(bytes, index)) return undefined
+    if (bytes.readUInt32BE(AT.check) !== this.#checkOf(bytes, blockNumber)) return undefined
     const [start, blockBytes] = [bytes.readUIntBE(AT.start, 6), bytes.readUInt32BE(AT.bytes)]
     return {
-      index,
-      start: start - seamBytes(index),
+      blockNumber,
+      start: start - seamBytes(blockNumber),
       end: start + blockBytes + SIGNATURE_BYTES,
       blockBytes,
       root: { size: bytes.readUIntBE(AT.rootSize, 6), hash: bytes.subarray(AT.rootHash, AT.publicKey) },
@@ -401,8 +402,8 @@ export class SegmentFile {
     }
   }
 
-  #checkOf(entry: Buffer, index: number): number {
-    return crc32(entry.subarray(0, AT.check), (Number.parseInt(this.log.slice(0, 8), 16) ^ index) >>> 0)
+  #checkOf(entry: Buffer, blockNumber: number): number {
+    return crc32(entry.subarray(0, AT.check), (Number.parseInt(this.log.slice(0, 8), 16) ^ blockNumber) >>> 0)
   }
 
   async #rename(stage: Stage): Promise<void> {

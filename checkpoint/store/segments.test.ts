@@ -269,8 +269,8 @@ describe('a damaged segment', () => {
     await flip(path, (bytes) => (part === 'block' ? bytes.indexOf(proofs[20]!.subarray(-32)) : 20 * 88 + 30))
     const heard = vi.fn()
     store.onDamage(heard)
-    await expect(store.read(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', index: 20 })
-    await expect(store.prove(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', index: 20 })
+    await expect(store.read(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', blockNumber: 20 })
+    await expect(store.prove(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', blockNumber: 20 })
     expect(heard).toHaveBeenCalledWith(log, 20)
     expect(await store.prove(log, 0, 20)).toHaveLength(20)
     expect(await store.read(log, 21, 40)).toHaveLength(19)
@@ -297,7 +297,7 @@ describe('a damaged segment', () => {
   ])('that is %s fails its reads, and owes its blocks after a start', async (_, damage, left) => {
     const { directory, store, log, proofs, path } = await inFile()
     await damage(path)
-    await expect(store.read(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', index: left })
+    await expect(store.read(log, 0, 40)).rejects.toMatchObject({ code: 'COPY_DAMAGED', blockNumber: left })
     await store.close()
     const next = await open(directory)
     expect(next.repairs).toEqual([expect.stringContaining(join(directory, 'segments'))])
@@ -311,7 +311,7 @@ describe('a damaged segment', () => {
     await truncate(path, 25_000)
     await expect(store.repair(log, proofs.slice(30))).rejects.toMatchObject({
       code: 'COPY_DAMAGED',
-      index: 0,
+      blockNumber: 0,
     })
     expect(await sizeOf(path)).toBe(25_000)
   })

@@ -35,7 +35,7 @@ export interface HeadDelegate {
 interface Term {
   readonly pointer: Pointer
   readonly writer: LogWriter
-  /** Blocks appended and not yet committed, by index. */
+  /** Blocks appended and not yet committed, by number. */
   readonly blocks: Map<number, Uint8Array>
   /** Length of the snapshot at the log's beginning. */
   readonly snapshot: number
@@ -127,7 +127,7 @@ export class Head {
     const term = this.#term
     env.read(pointer.key, 0, snapshot, (blocks) => {
       if (this.#term !== term) return
-      for (const [index, block] of blocks.entries()) term.blocks.set(index, block)
+      for (const [blockNumber, block] of blocks.entries()) term.blocks.set(blockNumber, block)
       this.#committed(writer.committed)
     })
   }
@@ -213,8 +213,8 @@ export class Head {
     const commands = this.#storable(batch, decided)
     if (commands.length === 0) return
     const block = this.#env.codec.encode({ kind: 'commands', commands })
-    term.writer.append(block, (index) => {
-      term.blocks.set(index, block)
+    term.writer.append(block, (blockNumber) => {
+      term.blocks.set(blockNumber, block)
       if (this.#term === term) this.#committed(term.writer.committed)
     })
   }

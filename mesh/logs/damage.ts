@@ -42,13 +42,13 @@ export class Damage {
   }
 
   /** The store cannot read that block. */
-  found(key: LogKey, index: number): void {
+  found(key: LogKey, blockNumber: number): void {
     const log = this.#parts.logs.get(key)
-    if (!log || log.hardState.retired === true || index >= (log.unreadable ?? Number.POSITIVE_INFINITY))
+    if (!log || log.hardState.retired === true || blockNumber >= (log.unreadable ?? Number.POSITIVE_INFINITY))
       return
-    log.unreadable = index
+    log.unreadable = blockNumber
     // `length` is tracked only at replicas, but a writer that is no replica has a copy too.
-    log.length = Math.max(log.length, index + 1)
+    log.length = Math.max(log.length, blockNumber + 1)
     this.#check()
   }
 

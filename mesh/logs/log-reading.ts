@@ -58,7 +58,7 @@ export class LogReading {
       return failed(this.#blocks)
     }
     this.#env.verify(log, message.proofs, (verified) => {
-      if (!isNext() || !verified?.every(({ index }, n) => index === message.from + n)) return
+      if (!isNext() || !verified?.every(({ blockNumber }, n) => blockNumber === message.from + n)) return
       progressed()
       this.#add(verified.map(({ block }) => block))
     })

@@ -157,8 +157,8 @@ export class LogWriter {
     return this.#done ? [] : this.#behind.map(({ replica }) => ({ log: this.key, peer: replica.peer }))
   }
 
-  /** Appends one block. `then` receives its index once it is written here, before it is acknowledged. */
-  append(block: Uint8Array, then: (index: number) => void): void {
+  /** Appends one block. `then` receives its number once it is written here, before it is acknowledged. */
+  append(block: Uint8Array, then: (blockNumber: number) => void): void {
     this.#appending++
     this.#bytes += block.byteLength
     this.#env.append(this.key, block, ({ length, proof }) => {

@@ -15,7 +15,7 @@ export function occupantOf({ key, options: { placement }, vacancy }: ShardEntry)
   return vacancy ? { type, isVacant: true } : { type, ...(placement && { placement }) }
 }
 
-export const shardIndexOf = (actor: ActorKey, shards: number): number => hash53(actor) % shards
+export const shardNumberOf = (actor: ActorKey, shards: number): number => hash53(actor) % shards
 
 /** About how many actors the shard has. */
 export const sizeOf = ({ key, census, vacancy }: ShardEntry): number =>
@@ -62,9 +62,9 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
     const type = typeOfActor(actor)
     if (isHashed(actor) || this.types.get(type)?.layout !== 'hashed') return actor
     const keys = this.#keys.get(type) ?? this.#keys.set(type, []).get(type)!
-    const index = shardIndexOf(actor, this.perType)
-    keys[index] ??= shardKey(type, index)
-    return keys[index]
+    const number = shardNumberOf(actor, this.perType)
+    keys[number] ??= shardKey(type, number)
+    return keys[number]
   }
 
   of(actor: ActorKey): ShardEntry | undefined {

@@ -97,7 +97,7 @@ export class Bench {
     if (effect.type === 'append') return { length: blocks.push(effect.block), proof: effect.block }
     if (effect.type === 'ingest') return blocks.push(...effect.proofs)
     if (effect.type === 'verify')
-      return effect.proofs.map((block, n) => ({ index: blocks.length + n, block }))
+      return effect.proofs.map((block, n) => ({ blockNumber: blocks.length + n, block }))
     if (effect.type === 'drop') return void this.blocks.delete(effect.log)
     return blocks.slice(effect.from, effect.to)
   }

@@ -241,7 +241,7 @@ export class Runtime {
       clock,
       table: init.table ?? new MemoryTable(),
       pause,
-      keep: (journal, index, block) => cache.set(journal, index, block),
+      keep: (journal, blockNumber, block) => cache.set(journal, blockNumber, block),
       added: () => this.#hosting.host.indexed(),
       failed: (err) =>
         logger.warn({ err }, 'the index of sleeping actors has failed. It is made again from the logs'),

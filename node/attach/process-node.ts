@@ -9,7 +9,7 @@ import { isAbsolute, resolve } from 'node:path'
 import { checkUser, decodeUser } from '../../checkpoint/records/codec.ts'
 import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
 import { parseActorKey } from '../../mesh/ids.ts'
-import { shardIndexOf } from '../../mesh/registry/shard-table.ts'
+import { shardNumberOf } from '../../mesh/registry/shard-table.ts'
 import { checkedAddress } from '../actors/archive/archive-reader.ts'
 import { about } from '../actors/call/call-errors.ts'
 import { encodedWithin, throwHere } from '../actors/call/client.ts'
@@ -420,7 +420,7 @@ class ProcessNode {
     const groups = this.#viewed('groups').filter(({ type }) => type === target.type)
     const group =
       groups.find(({ name }) => name === target.name) ??
-      groups.find(({ shard }) => shard && shard.index === shardIndexOf(target.key, shard.of))
+      groups.find(({ shard }) => shard && shard.index === shardNumberOf(target.key, shard.of))
     if (group === undefined) return undefined
     const { shard: _, count: __, ...status } = group
     return { ...status, name: target.name }

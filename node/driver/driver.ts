@@ -176,7 +176,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       random,
       stamp: () => this.stamps.read(),
     })
-    store.onDamage((log, index) => this.#input({ type: 'damaged', log, index }))
+    store.onDamage((log, blockNumber) => this.#input({ type: 'damaged', log, blockNumber }))
     this.#scrubber = new Scrubber(store, clock, this.background, () => this.#core?.heldLogs ?? [])
     this.#input({ type: 'start' })
     for (const input of this.#early.splice(0)) this.#input(input)
@@ -600,7 +600,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
           new MeshUnavailableError(`opening a journal failed: ${effect.why}`),
         )
       case 'appended':
-        return this.#pending.resolve(effect.token, effect.index)
+        return this.#pending.resolve(effect.token, effect.blockNumber)
       case 'abandoned':
         return this.#pending.drop(effect.token)
       case 'confirmed':

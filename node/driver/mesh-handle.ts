@@ -53,7 +53,7 @@ export interface OpenJournal {
   readonly class: JournalClass
   /**
    * Appends one block. Several can be on their way, and take effect in the order of the calls. Resolves with the
-   * block's index when a majority of the replicas has it on disk. Rejects with {@link Fenced} if this boot lost
+   * block's number when a majority of the replicas has it on disk. Rejects with {@link Fenced} if this boot lost
    * its journals; then nobody knows whether the block survives. Never settles if the journal was rolled and closed
    * without the block: its records must then be written again into the next journal.
    * `recordBytes` is about the size of a record of which the block has a part. The journal makes room for all of it.

@@ -195,7 +195,9 @@ export class RetainedLogs {
   #soundBlocks(key: LogKey, from: number, to: number): Promise<readonly Uint8Array[]> {
     return this.#peer.store.read(key, from, to, STEP_BYTES).catch((error: unknown) => {
       if (!(error instanceof DamagedCopyError)) throw error
-      return error.index > from && error.index < to ? this.#soundBlocks(key, from, error.index) : []
+      return error.blockNumber > from && error.blockNumber < to
+        ? this.#soundBlocks(key, from, error.blockNumber)
+        : []
     })
   }
 

@@ -39,8 +39,9 @@ function proveSound(
 ): Promise<readonly Uint8Array[]> {
   const { log, from, to, maxBytes } = effect
   return store.prove(log, from, to, maxBytes).catch((error: unknown) => {
-    if (!(error instanceof DamagedCopyError) || error.index <= from || error.index >= to) throw error
-    return proveSound(store, { ...effect, to: error.index })
+    if (!(error instanceof DamagedCopyError) || error.blockNumber <= from || error.blockNumber >= to)
+      throw error
+    return proveSound(store, { ...effect, to: error.blockNumber })
   })
 }
 

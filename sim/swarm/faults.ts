@@ -192,9 +192,9 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
     const disk = world.mesh.disks.get(id)
     const log = world.pick(world.damageable(id))
     if (!disk || !log) return false
-    const index = someBlock(world, disk.writtenLogs.get(log)!.length)
-    disk.rot(log, index)
-    world.say(`${id} has a rotten block ${index} in ${log.slice(0, 6)}`)
+    const blockNumber = someBlock(world, disk.writtenLogs.get(log)!.length)
+    disk.rot(log, blockNumber)
+    world.say(`${id} has a rotten block ${blockNumber} in ${log.slice(0, 6)}`)
     // The loss of a writer makes the replicas read its blocks, and so find the damage.
     if (world.random() < 0.5) void FAULTS.kill(world)
     return true

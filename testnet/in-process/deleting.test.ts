@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { actorKey } from '../../mesh/ids.ts'
-import { shardIndexOf } from '../../mesh/registry/shard-table.ts'
+import { shardNumberOf } from '../../mesh/registry/shard-table.ts'
 import { Actor, type ActorOptions } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
@@ -96,7 +96,7 @@ test('an emptied type without a class is reported, and the advice lets an erasur
 test('a list shows all halted actors of a shard, though the registry names only a few', async () => {
   const names: string[] = []
   for (let n = 0; names.length < 20; n++)
-    if (shardIndexOf(actorKey('User', `${n}`), 128) === 0) names.push(`${n}`)
+    if (shardNumberOf(actorKey('User', `${n}`), 128) === 0) names.push(`${n}`)
   const { mesh, node, user } = await stage(...names)
   const [first = '', second = ''] = names
   const running = async () =>

@@ -139,7 +139,7 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
           const bad = run[victim - 2] ?? bytes('')
           bad[at] = (bad[at] ?? 0) ^ 0x40
           const length = await replica.ingest(log, run).catch((error) => error.code)
-          // A changed index may turn it into a gap, but never into blocks.
+          // A changed block number may turn it into a gap, but never into blocks.
           expect(['INVALID_PROOF', 2]).toContain(length)
           expect(await replica.length(log)).toBe(2)
         }
@@ -257,11 +257,11 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
   describe(`${name}: reading`, () => {
     it('verifies runs with gaps between them, and refuses all if any block was changed', async () => {
       const { store, log, proofs } = await writerWith(12)
-      const indexes = [0, 1, 2, 5, 7, 8, 3]
-      const some = indexes.map((index) => proofs[index]!)
+      const blockNumbers = [0, 1, 2, 5, 7, 8, 3]
+      const some = blockNumbers.map((blockNumber) => proofs[blockNumber]!)
       const verified = await store.verify(log, some)
       expect(verified.map(({ block }) => Buffer.from(block).toString())).toEqual(
-        indexes.map((n) => `block ${n}`),
+        blockNumbers.map((n) => `block ${n}`),
       )
       for (const [at, proof] of some.entries()) {
         const changed = Buffer.from(proof)
@@ -276,12 +276,15 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
     it('verifies a proof alone, with nothing of the log at hand', async () => {
       const { store, log, proofs } = await writerWith(12)
       const stranger = await empty()
-      for (const index of [0, 1, 6, 11]) {
-        for (const proof of [proofs[index] ?? bytes(''), ...(await store.prove(log, index, index + 1))]) {
+      for (const blockNumber of [0, 1, 6, 11]) {
+        for (const proof of [
+          proofs[blockNumber] ?? bytes(''),
+          ...(await store.prove(log, blockNumber, blockNumber + 1)),
+        ]) {
           const [verified] = await stranger.verify(log, [proof])
-          expect([verified?.index, Buffer.from(verified?.block ?? []).toString()]).toEqual([
-            index,
-            `block ${index}`,
+          expect([verified?.blockNumber, Buffer.from(verified?.block ?? []).toString()]).toEqual([
+            blockNumber,
+            `block ${blockNumber}`,
           ])
         }
       }

@@ -103,8 +103,9 @@ export function pastOfMesh(parts: RuntimeParts, { terms, lengths }: MeshWatermar
     throw new MomentGone(`the end of journal ${key.slice(0, 8)} is not known any more`)
   }
 
-  async function stampIn(journal: LogKey, index: number): Promise<number | undefined> {
-    for await (const [block] of blocksOf(parts, journal, index, index + 1)) return stampOf(block!) ?? 0
+  async function stampIn(journal: LogKey, blockNumber: number): Promise<number | undefined> {
+    for await (const [block] of blocksOf(parts, journal, blockNumber, blockNumber + 1))
+      return stampOf(block!) ?? 0
     return undefined
   }
 

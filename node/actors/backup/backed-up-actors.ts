@@ -32,7 +32,7 @@ const CHUNK_BYTES = 64 * 1024
 
 export interface PlacedBlock {
   readonly log: LogKey
-  readonly index: number
+  readonly blockNumber: number
   readonly block: Uint8Array
 }
 
@@ -76,7 +76,7 @@ export async function lastIn(
   const segments = newestFirst(shard.segments.filter(({ journal }) => byLog.has(journal))).map(
     ({ journal, epoch, length }) => ({
       epoch,
-      own: byLog.get(journal)!.flatMap(({ index, block }) => (index < length ? [block] : [])),
+      own: byLog.get(journal)!.flatMap(({ blockNumber, block }) => (blockNumber < length ? [block] : [])),
     }),
   )
   for (const [n, { epoch, own }] of segments.entries()) {
@@ -123,13 +123,13 @@ export async function* actorsIn(
     )
     try {
       for (const journal of journals) {
-        let index = 0
+        let blockNumber = 0
         for await (const blocks of reader.log(journal.key).scan(0, lengthOf(journal)))
           for (const block of blocks) {
             const records = readHeader(block).filter(({ actor }) => isWanted(typeOfActor(actor)))
             for (const [n, its] of Map.groupBy(records, ({ actor }) => crc32(actor) % partitions.count))
-              await partitions.add(n, { log: journal.key, index, block: blockOf(block, its) })
-            index++
+              await partitions.add(n, { log: journal.key, blockNumber, block: blockOf(block, its) })
+            blockNumber++
             await spend(records.length, block.length)
           }
       }

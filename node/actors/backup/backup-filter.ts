@@ -1,5 +1,5 @@
 // Keeps deleted actors out of a backup, without a write to the mesh (ADR 0054). A first pass over the journals finds the
-// newest incarnation of each name. The second pass rewrites each block, which keeps its index even if nothing is left in it.
+// newest incarnation of each name. The second pass rewrites each block, which keeps its number even if nothing is left in it.
 //
 // - [backup-omits-deleted] A backup has no record of an incarnation that has ended, apart from a tombstone without results.
 //   It has that only if the name stays taken, or a repeat could reach the restored mesh.
@@ -35,11 +35,18 @@ const compare = (a: Version, b: Version): number =>
  * Adds the tallies in a block to the counts of their shards, because the owners may not have reported them yet. Returns the
  * records that count, apart from deltas without a tally.
  */
-export function countActors(table: RegistryTable, { log, index, block }: PlacedBlock): readonly BlockEntry[] {
+export function countActors(
+  table: RegistryTable,
+  { log, blockNumber, block }: PlacedBlock,
+): readonly BlockEntry[] {
   return entriesOf(block).filter(({ actor, epoch, kind, part, parts, tags }) => {
     if (part < parts - 1 || (kind === 'delta' && !tags?.tally)) return false
     const shard = table.shards.of(actor)
-    if (!shard?.segments.some((each) => each.journal === log && index < each.length && epoch >= each.epoch))
+    if (
+      !shard?.segments.some(
+        (each) => each.journal === log && blockNumber < each.length && epoch >= each.epoch,
+      )
+    )
       return false
     if (tags?.tally) counted(table, { kind: 'counted', shards: [{ shard: shard.key, tally: tags.tally }] })
     return true

@@ -72,9 +72,9 @@ export class Backups {
   async #copy(file: string, moment: Moment): Promise<number> {
     const filter = new BackupFilter(moment.registry, this.keys, moment.at)
     for (const journal of moment.registry.journals.values()) {
-      let index = 0
+      let blockNumber = 0
       for await (const blocks of this.#scan(journal))
-        for (const block of blocks) filter.survey({ log: journal.key, index: index++, block })
+        for (const block of blocks) filter.survey({ log: journal.key, blockNumber: blockNumber++, block })
     }
     const scan = (journal: JournalEntry): Blocks => this.#scan(journal)
     async function* filtered(journal: JournalEntry): Blocks {

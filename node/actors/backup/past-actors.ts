@@ -60,14 +60,17 @@ class PastJournal {
   }
 
   /** Gives `take` each of those blocks, which must be ascending. */
-  async read(indexes: readonly number[], take: (index: number, block: Uint8Array) => unknown): Promise<void> {
+  async read(
+    blockNumbers: readonly number[],
+    take: (blockNumber: number, block: Uint8Array) => unknown,
+  ): Promise<void> {
     const frames = await this.#use(async (copy) => copy.frames?.())
     let frame = 0
-    const unitOf = (index: number): number => {
-      while (frames !== undefined && frames[frame]![1] <= index) frame++
-      return frames ? frame : index
+    const unitOf = (blockNumber: number): number => {
+      while (frames !== undefined && frames[frame]![1] <= blockNumber) frame++
+      return frames ? frame : blockNumber
     }
-    const units = [...Map.groupBy(indexes, unitOf).values()]
+    const units = [...Map.groupBy(blockNumbers, unitOf).values()]
     while (units.length > 0) {
       const some = units.splice(0, READ_UNITS).flat()
       for (const [n, block] of (await this.#use((copy) => copy.read(some))).entries())
@@ -119,7 +122,7 @@ interface Reading {
   readonly actor: ActorKey
   readonly shard: ShardEntry
   /** The oldest first. `depth`: the number of segments from the newest one to that of the block. */
-  readonly unread: { readonly log: LogKey; readonly index: number; readonly depth: number }[]
+  readonly unread: { readonly log: LogKey; readonly blockNumber: number; readonly depth: number }[]
   /** They have only the records of this actor. */
   readonly blocks: Map<string, PlacedBlock>
   depth: number
@@ -212,8 +215,8 @@ export class PastActors {
       .map(({ journal: log, length }, n) =>
         blocks
           .get(this.#journal(log))!
-          .filter((index) => index < Math.min(length, lengthOf(journals.get(log)!)))
-          .map((index) => ({ log, index, depth: n + 1 })),
+          .filter((blockNumber) => blockNumber < Math.min(length, lengthOf(journals.get(log)!)))
+          .map((blockNumber) => ({ log, blockNumber, depth: n + 1 })),
       )
       .reverse()
       .flat()
@@ -225,19 +228,19 @@ export class PastActors {
     const wanted = readings.flatMap((reading) => {
       const next = reading.unread.splice(-some)
       reading.depth = next[0]?.depth ?? 0
-      return next.map(({ log, index }) => ({ log, index, reading }))
+      return next.map(({ log, blockNumber }) => ({ log, blockNumber, reading }))
     })
     await inParallel([...Map.groupBy(wanted, ({ log }) => log)], AT_ONCE, ([log, its]) => {
-      const byBlock = Map.groupBy(its, ({ index }) => index)
+      const byBlock = Map.groupBy(its, ({ blockNumber }) => blockNumber)
       return this.#journal(log).read(
         [...byBlock.keys()].sort((a, b) => a - b),
-        (index, whole) => {
-          for (const { reading } of byBlock.get(index)!) {
+        (blockNumber, whole) => {
+          for (const { reading } of byBlock.get(blockNumber)!) {
             const block = blockOf(whole, headerOf(whole).get(reading.actor)!)
-            reading.blocks.set(`${log} ${index}`, { log, index, block })
+            reading.blocks.set(`${log} ${blockNumber}`, { log, blockNumber, block })
             this.bytes += block.length
           }
-          return this.#parts.mesh.background.spend('backup', byBlock.get(index)!.length, whole.length)
+          return this.#parts.mesh.background.spend('backup', byBlock.get(blockNumber)!.length, whole.length)
         },
       )
     })
@@ -248,7 +251,7 @@ export class PastActors {
     const { actor, shard, unread, depth } = reading
     const isAll = unread.length === 0
     const reached = isAll ? shard : { ...shard, segments: shard.segments.slice(0, depth), losses: 0 }
-    const blocks = [...reading.blocks.values()].sort((a, b) => a.index - b.index)
+    const blocks = [...reading.blocks.values()].sort((a, b) => a.blockNumber - b.blockNumber)
     await this.#parts.mesh.background.spend('backup', blocks.length)
     reading.found = await lastIn(blocks, actor, reached, this.#parts).catch(
       (cause: unknown) => new Error(reasonOf(cause), { cause }),

@@ -38,10 +38,11 @@ export async function foundRestoredMesh(
 ): Promise<RestoreOutcome> {
   // The owners have counted the actors of cold segments already.
   async function* counted(journal: JournalEntry): Blocks {
-    let index = 0
+    let blockNumber = 0
     for await (const blocks of blocksOf(journal)) {
       if (!journal.coldSegment)
-        for (const block of blocks) countActors(table, { log: journal.key, index: index++, block })
+        for (const block of blocks)
+          countActors(table, { log: journal.key, blockNumber: blockNumber++, block })
       yield blocks
     }
   }

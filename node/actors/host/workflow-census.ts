@@ -139,7 +139,7 @@ export class WorkflowCensus {
           after = lines.at(-1)
         }
       }
-      // The record of an actor that was active does not say whether it has workflows. Its time is its block's index.
+      // The record of an actor that was active does not say whether it has workflows. Its time is its block's number.
       await add(FIRST_DUE, extent.length)
       await add([NEVER, FIRST_DUE[1]], NEVER)
     }
@@ -203,6 +203,6 @@ const waitOf = ({ name, kind, isRunning, at, dueAt, errors }: StepEntry): Workfl
   ...(errors.length > 0 && { error: errors.at(-1)!.text.slice(0, ERROR_LENGTH).toWellFormed() }),
 })
 
-/** An actor that was active is due at the index of its block. */
+/** An actor that was active is due at the number of its block. */
 const mayHaveWorkflows = ({ length, survey, dueFrom = 0 }: Segment): boolean =>
   length > 0 && (survey !== 'plain' || dueFrom <= length)

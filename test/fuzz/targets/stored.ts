@@ -164,12 +164,12 @@ const place = { what: 'sent', actor: life.actor } as const
 const publicKey = Buffer.from('3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29', 'hex')
 const keyPair = { publicKey, secretKey: Buffer.concat([Buffer.alloc(32), publicKey]) }
 const tree = treeOf([], 0)
-const signed = Array.from({ length: 4 }, (_, index) => {
+const signed = Array.from({ length: 4 }, (_, blockNumber) => {
   const roots = [...tree.roots]
-  const stored = Buffer.alloc(80, index)
+  const stored = Buffer.alloc(80, blockNumber)
   tree.append(stored)
   const signature = Verifier.fromManifest(manifestOf(publicKey)).sign(tree, keyPair)
-  return { publicKey, index, signature, roots, stored }
+  return { publicKey, blockNumber, signature, roots, stored }
 })
 const proofs = signed.map(encodeProof)
 
@@ -296,8 +296,8 @@ export const stored: Targets = {
     refusal: InvalidProofError,
     read: (bytes) => verifyProofs(Hypercore.key(manifestOf(publicKey)), [decodeProof(bytes)]),
     check: (_nothing, bytes) => {
-      const { index, stored } = decodeProof(bytes)
-      ok(signed[index]?.stored.equals(stored), 'a block that nobody signed was accepted')
+      const { blockNumber, stored } = decodeProof(bytes)
+      ok(signed[blockNumber]?.stored.equals(stored), 'a block that nobody signed was accepted')
     },
   }),
   'hard-state-file': target({

@@ -11,7 +11,7 @@ type Parts = Pick<CompactionParts, 'mesh' | 'reader'>
 
 interface Block {
   readonly journal: LogKey
-  readonly index: number
+  readonly blockNumber: number
   /** The sequence of each one's tombstone. */
   readonly names: Map<ActorKey, number>
 }
@@ -28,23 +28,23 @@ export class Forgetting {
   }
 
   add(actor: ActorKey, { journal, blocks, sequence }: Link): void {
-    const index = blocks.at(-1)!
-    const key = `${journal} ${index}`
-    if (!this.#unread.has(key)) this.#unread.set(key, { journal, index, names: new Map() })
+    const blockNumber = blocks.at(-1)!
+    const key = `${journal} ${blockNumber}`
+    if (!this.#unread.has(key)) this.#unread.set(key, { journal, blockNumber, names: new Map() })
     this.#unread.get(key)!.names.set(actor, sequence)
   }
 
   /** Those that were not reported yet. Rejects if a block cannot be read. */
   async deletions(): Promise<readonly Deletion[]> {
     const { mesh, reader } = this.#parts
-    for (const [key, { journal, index, names }] of this.#unread) {
+    for (const [key, { journal, blockNumber, names }] of this.#unread) {
       const ordinal = mesh.registry!.journals.get(journal)?.order
       // Without the journal, another owner has let the tombstones go, and has reported them.
-      const [block] = ordinal === undefined ? [] : await reader.blocksAt(journal, [index])
+      const [block] = ordinal === undefined ? [] : await reader.blocksAt(journal, [blockNumber])
       // A tombstone may have been copied many times, but its header says where the deletion was.
       for (const { actor, sequence, part, parts, tags } of block ? readHeader(block) : [])
         if (names.get(actor) === sequence && part + 1 === parts)
-          this.#note([typeOfActor(actor), ...(tags?.changedAt ?? ([ordinal!, index] as const))])
+          this.#note([typeOfActor(actor), ...(tags?.changedAt ?? ([ordinal!, blockNumber] as const))])
       this.#unread.delete(key)
     }
     return [...this.#last.values()]

@@ -39,8 +39,8 @@ export async function sleepingBytes(
   const blocks = Math.min(BLOCKS, length)
   const bytes = { all: 0, named: 0, here: 0, needed: 0 }
   for (let n = 0; n < blocks; n++) {
-    const index = Math.floor(((n + 0.5) * length) / blocks)
-    const [block] = await reader.blocksAt(journal, [index])
+    const blockNumber = Math.floor(((n + 0.5) * length) / blocks)
+    const [block] = await reader.blocksAt(journal, [blockNumber])
     await mesh.background.spend('compaction', RECORDS_PER_BLOCK, block!.length)
     const share = (block!.length * length) / blocks / RECORDS_PER_BLOCK
     const looks = sampleOf(block!).map(async (record) => {
@@ -50,7 +50,7 @@ export async function sleepingBytes(
       bytes.named += share
       if (shard.owner !== boot) return
       bytes.here += share
-      if (await residents.with(record.actor, (resident) => isNeeded(resident, record, index)))
+      if (await residents.with(record.actor, (resident) => isNeeded(resident, record, blockNumber)))
         bytes.needed += share
     })
     await Promise.all(looks)

@@ -56,7 +56,7 @@ export interface NamePage extends NameSpan {
   readonly limit: number
 }
 
-/** An actor that was active is due at once. Its last block's index serves as its time, which keeps the order of calls. */
+/** An actor that was active is due at once. Its last block's number serves as its time, which keeps the order of calls. */
 export type Due = readonly [at: number, actor: ActorKey]
 
 /** Sorts before every entry. */

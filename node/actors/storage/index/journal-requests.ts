@@ -34,7 +34,7 @@ export interface Rows {
 
 const name = text()
 const journal = text<LogKey>()
-const indexes = list(count)
+const blockNumbers = list(count)
 const actor = text<ActorKey>()
 const extent = { journal, order: count, length: count }
 const trace = object<PlacedTrace>({
@@ -42,7 +42,7 @@ const trace = object<PlacedTrace>({
   incarnation: count,
   epoch: count,
   sequence: count,
-  blocks: indexes,
+  blocks: blockNumbers,
   wakeAt: optional(count),
   hasWorkflows: optional(flag),
   isHalted: optional(flag),
@@ -70,7 +70,7 @@ export const NAMES = requestType(
 export const PLACES = requestType(
   'places',
   object<Extent & NamePage>({ ...extent, from: name, to: name, limit: count }),
-  list(tuple<NameBlocks>(actor, indexes)),
+  list(tuple<NameBlocks>(actor, blockNumbers)),
 )
 export const SUMMARY = requestType(
   'summary',
@@ -86,7 +86,7 @@ export const DUE = requestType(
 /** Proofs of these blocks, in their order: as many as fit, but at least one. */
 export const BLOCKS = requestType(
   'blocks',
-  object<{ journal: LogKey; indexes: readonly number[] }>({ journal, indexes }),
+  object<{ journal: LogKey; indexes: readonly number[] }>({ journal, indexes: blockNumbers }),
   list(bytes),
 )
 

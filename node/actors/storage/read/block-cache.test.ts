@@ -10,6 +10,6 @@ test('a cached block does not keep the frame in memory that brought it', () => {
 
 test('an offered block is cached only when it comes again', () => {
   const [cache, log] = [new BlockCache(100), logKey('a'.repeat(64))]
-  for (const index of [1, 2, 1]) cache.offer(log, index, Uint8Array.of(index))
+  for (const blockNumber of [1, 2, 1]) cache.offer(log, blockNumber, Uint8Array.of(blockNumber))
   expect([cache.has(log, 1), cache.has(log, 2)]).toEqual([true, false])
 })

@@ -18,12 +18,12 @@ export class BlockCache {
     this.#maxBytes = maxBytes
   }
 
-  has(journal: LogKey, index: number): boolean {
-    return this.#blocks.has(`${index} ${journal}`)
+  has(journal: LogKey, blockNumber: number): boolean {
+    return this.#blocks.has(`${blockNumber} ${journal}`)
   }
 
-  get(journal: LogKey, index: number): Uint8Array | undefined {
-    const key = `${index} ${journal}`
+  get(journal: LogKey, blockNumber: number): Uint8Array | undefined {
+    const key = `${blockNumber} ${journal}`
     const block = this.#blocks.get(key)
     if (block === undefined) return undefined
     this.#blocks.delete(key)
@@ -32,11 +32,11 @@ export class BlockCache {
   }
 
   /** Returns the block as the cache has it, so that all readers share the same object. */
-  set(journal: LogKey, index: number, block: Uint8Array): Uint8Array {
-    const known = this.get(journal, index)
+  set(journal: LogKey, blockNumber: number, block: Uint8Array): Uint8Array {
+    const known = this.get(journal, blockNumber)
     if (known !== undefined) return known
     const bytes = kept(block)
-    this.#blocks.set(`${index} ${journal}`, bytes)
+    this.#blocks.set(`${blockNumber} ${journal}`, bytes)
     this.#bytes += bytes.length
     this.#shrink()
     return bytes
@@ -46,9 +46,9 @@ export class BlockCache {
    * Like {@link set}, but only for a block that was offered a moment ago, too. Most are read for a single actor. They would
    * stay just long enough to leave V8's young generation, and so cause a full garbage collection every few seconds.
    */
-  offer(journal: LogKey, index: number, block: Uint8Array): Uint8Array {
-    const key = `${index} ${journal}`
-    if (this.#offered.delete(key)) return this.set(journal, index, block)
+  offer(journal: LogKey, blockNumber: number, block: Uint8Array): Uint8Array {
+    const key = `${blockNumber} ${journal}`
+    if (this.#offered.delete(key)) return this.set(journal, blockNumber, block)
     if (this.#offered.size >= MOST_OFFERED) this.#offered.clear()
     this.#offered.add(key)
     return new Uint8Array(block.buffer, block.byteOffset, block.length) // The decoder tells a Buffer from other bytes.

@@ -2,21 +2,23 @@ import { expect, test } from 'vitest'
 import { SilentPeer } from '../../../driver/mesh-handle.ts'
 import { CombinedFetch } from './combined-fetch.ts'
 
-const block = (index: number): Uint8Array => new Uint8Array([index])
+const block = (blockNumber: number): Uint8Array => new Uint8Array([blockNumber])
 
 /** A peer that answers when the test says so. */
 class Peer {
   readonly asked: (readonly number[])[] = []
   readonly #answers: PromiseWithResolvers<ReadonlyMap<number, Uint8Array>>[] = []
 
-  readonly ask = (indexes: readonly number[]): Promise<ReadonlyMap<number, Uint8Array>> => {
-    this.asked.push(indexes)
+  readonly ask = (blockNumbers: readonly number[]): Promise<ReadonlyMap<number, Uint8Array>> => {
+    this.asked.push(blockNumbers)
     const answer = Promise.withResolvers<ReadonlyMap<number, Uint8Array>>()
     this.#answers.push(answer)
     return answer.promise
   }
-  async send(...indexes: number[]): Promise<void> {
-    this.#answers.shift()!.resolve(new Map(indexes.map((index) => [index, block(index)])))
+  async send(...blockNumbers: number[]): Promise<void> {
+    this.#answers
+      .shift()!
+      .resolve(new Map(blockNumbers.map((blockNumber) => [blockNumber, block(blockNumber)])))
     await settled()
   }
   async refuse(why: Error): Promise<void> {

@@ -71,7 +71,7 @@ export class JournalCopies {
           next = page.length < PAGE_NAMES ? undefined : `${page.at(-1)![0]}\0`
         }
       },
-      read: (indexes) => reader.blocksAt(journal, indexes),
+      read: (blockNumbers) => reader.blocksAt(journal, blockNumbers),
       async lengthAt(stamp) {
         let [low, high] = [0, length]
         while (low < high) {
@@ -142,7 +142,7 @@ function copyOf(
       for (let page = await inTime(pages.next()); !page.done; page = await inTime(pages.next()))
         yield page.value
     },
-    read: (indexes) => inTime(log.read(indexes)),
+    read: (blockNumbers) => inTime(log.read(blockNumbers)),
     lengthAt: (stamp) => inTime(log.lengthAt(stamp)),
   }
 }

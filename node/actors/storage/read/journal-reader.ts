@@ -148,7 +148,7 @@ export class JournalReader {
       () => this.#indexes.places(extent, page),
       async (peer) => {
         const found = await this.ask(peer, PLACES, { ...extentOf(extent), ...page })
-        if (found.some(([, blocks]) => blocks.some((index) => index >= length)))
+        if (found.some(([, blocks]) => blocks.some((blockNumber) => blockNumber >= length)))
           throw new Error(`named a block beyond ${length}`) // [read-only-committed]
         return found
       },
@@ -185,10 +185,14 @@ export class JournalReader {
       const blocks = await this.#store.read(journal, from, Math.min(to, from + SCAN_BLOCKS), SCAN_BYTES)
       return blocks.length > 0 ? blocks : undefined
     }
-    const indexes = Array.from({ length: Math.min(to - from, MOST_SCATTERED) }, (_, n) => from + n)
+    const blockNumbers = Array.from({ length: Math.min(to - from, MOST_SCATTERED) }, (_, n) => from + n)
     return this.fromCopy(journal, own, async (peer) => {
-      const found = await this.#store.verify(journal, await this.ask(peer, BLOCKS, { journal, indexes }))
-      if (found.some(({ index }, n) => index !== indexes[n])) throw new Error('sent other blocks')
+      const found = await this.#store.verify(
+        journal,
+        await this.ask(peer, BLOCKS, { journal, indexes: blockNumbers }),
+      )
+      if (found.some(({ blockNumber }, n) => blockNumber !== blockNumbers[n]))
+        throw new Error('sent other blocks')
       return found.map(({ block }) => block)
     })
   }
@@ -253,15 +257,15 @@ export class JournalReader {
   }
 
   /** Some blocks of a journal, in the order asked. */
-  async blocksAt(journal: LogKey, indexes: readonly number[]): Promise<readonly Uint8Array[]> {
-    if (indexes.every((index) => this.#cache.has(journal, index)))
-      return indexes.map((index) => this.#cache.get(journal, index)!)
-    const length = indexes.reduce((most, index) => Math.max(most, index + 1), 0)
+  async blocksAt(journal: LogKey, blockNumbers: readonly number[]): Promise<readonly Uint8Array[]> {
+    if (blockNumbers.every((blockNumber) => this.#cache.has(journal, blockNumber)))
+      return blockNumbers.map((blockNumber) => this.#cache.get(journal, blockNumber)!)
+    const length = blockNumbers.reduce((most, blockNumber) => Math.max(most, blockNumber + 1), 0)
     return this.fromCopy(
       journal,
       async () =>
-        this.#ownBlocks(journal, (await this.#store.length(journal)) >= length ? indexes : undefined),
-      (peer) => this.#fetch(peer, journal, indexes),
+        this.#ownBlocks(journal, (await this.#store.length(journal)) >= length ? blockNumbers : undefined),
+      (peer) => this.#fetch(peer, journal, blockNumbers),
     )
   }
 
@@ -287,9 +291,9 @@ export class JournalReader {
 
   #ownBlocks(
     journal: LogKey,
-    indexes: readonly number[] | undefined,
+    blockNumbers: readonly number[] | undefined,
   ): Promise<readonly Uint8Array[]> | undefined {
-    return indexes && this.#fetch(this.#mesh.self, journal, indexes)
+    return blockNumbers && this.#fetch(this.#mesh.self, journal, blockNumbers)
   }
 
   /** A long chain comes bit by bit, so that no step takes long, and other actors get their blocks in between. */
@@ -303,7 +307,7 @@ export class JournalReader {
   }
 
   async #fetchSome(peer: PeerId, journal: LogKey, wanted: readonly number[]): Promise<readonly Uint8Array[]> {
-    const cached = wanted.map((index) => this.#cache.get(journal, index))
+    const cached = wanted.map((blockNumber) => this.#cache.get(journal, blockNumber))
     const missing = wanted.filter((_, n) => cached[n] === undefined)
     const fetched = missing.length === 0 ? [] : await this.#blocksOf(peer, journal).get(missing)
     let next = 0
@@ -312,32 +316,35 @@ export class JournalReader {
 
   #blocksOf(peer: PeerId, journal: LogKey): CombinedFetch<number, Uint8Array> {
     const isOwn = peer === this.#mesh.self
-    const ask = (indexes: readonly number[]): Promise<ReadonlyMap<number, Uint8Array>> =>
-      isOwn ? this.#readBlocks(journal, indexes) : this.#askBlocks(peer, journal, indexes)
+    const ask = (blockNumbers: readonly number[]): Promise<ReadonlyMap<number, Uint8Array>> =>
+      isOwn ? this.#readBlocks(journal, blockNumbers) : this.#askBlocks(peer, journal, blockNumbers)
     const make = () => new CombinedFetch(ask, MOST_DENSE, isOwn ? atOnce : this.#moment)
     return fetchOf(this.#fetches, `${peer} ${journal}`, make)
   }
 
   /** From this peer's own store. */
-  async #readBlocks(journal: LogKey, indexes: readonly number[]): Promise<ReadonlyMap<number, Uint8Array>> {
+  async #readBlocks(
+    journal: LogKey,
+    blockNumbers: readonly number[],
+  ): Promise<ReadonlyMap<number, Uint8Array>> {
     const brought = new Map<number, Uint8Array>()
-    for (const [from, to] of runsOf(indexes))
+    for (const [from, to] of runsOf(blockNumbers))
       for (const [n, block] of (await this.#store.read(journal, from, to)).entries())
         brought.set(from + n, this.#cache.offer(journal, from + n, block))
     if (brought.size > 0) return brought
-    throw new SegmentUnreachable(`block ${indexes[0]} of ${journal} is gone from this store`)
+    throw new SegmentUnreachable(`block ${blockNumbers[0]} of ${journal} is gone from this store`)
   }
 
   async #askBlocks(
     peer: PeerId,
     journal: LogKey,
-    indexes: readonly number[],
+    blockNumbers: readonly number[],
   ): Promise<ReadonlyMap<number, Uint8Array>> {
-    const lacks = (index: number): boolean => !this.#cache.has(journal, index)
-    const proofs = await this.ask(peer, BLOCKS, { journal, indexes: nextBlocks(indexes, lacks) })
+    const lacks = (blockNumber: number): boolean => !this.#cache.has(journal, blockNumber)
+    const proofs = await this.ask(peer, BLOCKS, { journal, indexes: nextBlocks(blockNumbers, lacks) })
     const brought = new Map<number, Uint8Array>()
-    for (const { index, block } of await this.#store.verify(journal, proofs))
-      brought.set(index, this.#cache.set(journal, index, block))
+    for (const { blockNumber, block } of await this.#store.verify(journal, proofs))
+      brought.set(blockNumber, this.#cache.set(journal, blockNumber, block))
     return brought
   }
 

@@ -6,8 +6,8 @@ test.each([
   [[4], '4,5'],
   [[9, 10, 2, 1, 3], '1,4 9,11'],
   [[7, 5, 7, 5], '5,6 7,8'],
-])('the blocks %j are read as %j', (indexes, runs) => {
-  expect(runsOf(indexes).join(' ')).toBe(runs)
+])('the blocks %j are read as %j', (blockNumbers, runs) => {
+  expect(runsOf(blockNumbers).join(' ')).toBe(runs)
 })
 
 const every = (step: number, count: number): number[] =>
@@ -19,5 +19,7 @@ test.each([
   ['more than fit', every(2, 500), '10,21 22,523'],
   ['many, far apart', every(9, 100), runsOf(every(9, 64)).join(' ')],
 ])('of %s wanted blocks, gaps are filled only in a crowd, and not with cached ones', (_, wanted, runs) => {
-  expect(runsOf(nextBlocks(wanted, (index) => index !== 20 && index !== 21)).join(' ')).toBe(runs)
+  expect(
+    runsOf(nextBlocks(wanted, (blockNumber) => blockNumber !== 20 && blockNumber !== 21)).join(' '),
+  ).toBe(runs)
 })

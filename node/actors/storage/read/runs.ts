@@ -1,16 +1,16 @@
 // A store reads neighbouring blocks in one trip to its disk. Each trip waits for turns of the event loop, which are long
 // while a peer takes over many actors.
 
-/** Indexes of blocks, from `from` up to but not including `to`. */
+/** Numbers of blocks, from `from` up to but not including `to`. */
 export type Run = [from: number, to: number]
 
-/** The fewest runs that contain exactly these indexes, ascending. */
-export function runsOf(indexes: readonly number[]): readonly Run[] {
+/** The fewest runs that contain exactly these blocks, ascending. */
+export function runsOf(blockNumbers: readonly number[]): readonly Run[] {
   const runs: Run[] = []
-  for (const index of indexes.toSorted((a, b) => a - b)) {
+  for (const blockNumber of blockNumbers.toSorted((a, b) => a - b)) {
     const last = runs.at(-1)
-    if (last !== undefined && index <= last[1]) last[1] = index + 1
-    else runs.push([index, index + 1])
+    if (last !== undefined && blockNumber <= last[1]) last[1] = blockNumber + 1
+    else runs.push([blockNumber, blockNumber + 1])
   }
   return runs
 }
@@ -28,7 +28,7 @@ const DENSE_SPAN = 8
  */
 export function nextBlocks(
   wanted: readonly number[],
-  isMissing: (index: number) => boolean,
+  isMissing: (blockNumber: number) => boolean,
 ): readonly number[] {
   const from = Math.min(...wanted)
   const length = Math.max(...wanted) + 1 - from
@@ -36,6 +36,6 @@ export function nextBlocks(
     return wanted.slice(0, MOST_SCATTERED)
   const needed = new Set(wanted)
   return Array.from({ length }, (_, n) => from + n)
-    .filter((index) => needed.has(index) || isMissing(index))
+    .filter((blockNumber) => needed.has(blockNumber) || isMissing(blockNumber))
     .slice(0, MOST_DENSE)
 }

@@ -246,18 +246,18 @@ export class JournalWriter {
     const bytes = block.length
     written.bytes += bytes
     const since = blockAppended.hasSubscribers ? clock.now() : undefined
-    const index = await journal.append(block, recordBytes)
+    const blockNumber = await journal.append(block, recordBytes)
     if (since !== undefined)
       blockAppended.publish({ peer: mesh.self, bytes, durationMs: clock.now() - since })
     written.stamps.shift()
-    written.acknowledged = Math.max(written.acknowledged, index + 1)
-    this.#init.records.written(journal.key, index, parts)
+    written.acknowledged = Math.max(written.acknowledged, blockNumber + 1)
+    this.#init.records.written(journal.key, blockNumber, parts)
     for (const type of new Set(parts.map(({ actor }) => typeOfActor(actor)))) {
       written.ofType.set(type, written.acknowledged)
-      written.recent.get(type)?.add(index, parts)
+      written.recent.get(type)?.add(blockNumber, parts)
       this.#recorded.get(type)?.raise()
     }
-    return index
+    return blockNumber
   }
 
   /** Resolves with the current journal. Retries, and rejects only if this boot may not write any more. */
@@ -323,8 +323,8 @@ export class JournalWriter {
         if (record === undefined) resolve(undefined)
         return record ? [record] : []
       },
-      acknowledged: (_sequence, journal, index, _bytes, length) =>
-        resolve({ journal, blocks: Array.from({ length }, (_, n) => index + 1 - length + n) }),
+      acknowledged: (_sequence, journal, blockNumber, _bytes, length) =>
+        resolve({ journal, blocks: Array.from({ length }, (_, n) => blockNumber + 1 - length + n) }),
       cutOff: () => {},
     })
     for (;;) {
