@@ -18,7 +18,7 @@ import {
   RANGE,
   SUMMARY,
   TRACES,
-} from '../node/actors/storage/index/journal-requests.ts'
+} from '../node/actors/storage/inventory/journal-requests.ts'
 import { DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE } from '../node/actors/type/reserved.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import { type MeshHandle, type RequestType, requestType } from '../node/driver/mesh-handle.ts'

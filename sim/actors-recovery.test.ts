@@ -2,7 +2,7 @@
 
 import { describe, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { LENGTH } from '../node/actors/storage/index/journal-requests.ts'
+import { LENGTH } from '../node/actors/storage/inventory/journal-requests.ts'
 import type { MeshError } from '../node/api/errors.ts'
 import { meshOf } from './actor-stage.ts'
 

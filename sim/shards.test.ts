@@ -7,7 +7,7 @@ import type { PeerId } from '../mesh/ids.ts'
 import type { RegistryTable } from '../mesh/registry/state.ts'
 import type { JournalEntry } from '../mesh/registry/types.ts'
 import type { Runtime } from '../node/actors/runtime.ts'
-import { BLOCKS } from '../node/actors/storage/index/journal-requests.ts'
+import { BLOCKS } from '../node/actors/storage/inventory/journal-requests.ts'
 import { JournalReader } from '../node/actors/storage/read/journal-reader.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
@@ -203,7 +203,7 @@ test('only force deletes an actor whose segment is out of reach, because its las
   expect(await tokensOf(at, ['a'])).toEqual([['anew']])
 })
 
-test('[memory-has-own-records] actors are found while their journals are closed, indexed and compacted', async () => {
+test('[memory-has-own-records] actors are found while their journals are closed, inventoried and compacted', async () => {
   const { at, zero } = await stage()
   const names = await fill(at)
   for (const name of names) {

@@ -73,9 +73,9 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     check: ['backup', 'consumer', 'kv'],
   },
   'node/actors/storage': {
-    index: [],
+    inventory: [],
     past: [],
-    read: ['index', 'past'],
+    read: ['inventory', 'past'],
     write: ['read'],
     compaction: ['write'],
     erasure: ['compaction'],

@@ -1,11 +1,11 @@
-// A log in an archive. Its blocks are uploaded as they come, in chunks. When it has ended, it gets an index:
+// A log in an archive. Its blocks are uploaded as they come, in chunks. When it has ended, it gets an inventory:
 //
 //     logs/<key>/0-…       a chunk: frames of about 128 KiB, each a part with whole blocks
 //     logs/<key>/57-…      the next chunk, from block 57 on
 //     logs/<key>/pages-…   the table of all frames, and pages that list the blocks of each actor, in the order of the names
 //     logs/<key>/index-…   the first name of each page
 //
-// So the records of one actor cost the index, a page, the table and their own frames, however large the log is.
+// So the records of one actor cost the inventory, a page, the table and their own frames, however large the log is.
 // The format is the same in a bucket, in a backup file, and for the retained logs in a data directory.
 
 import type { ActorKey, LogKey } from '../mesh-types.ts'
@@ -42,7 +42,7 @@ export interface LogEntry {
   readonly plainBytes: number
   /** That of its last block. */
   readonly stamp: number
-  /** Empty once it has an index. */
+  /** Empty once it has an inventory. */
   readonly frames: readonly Frame[]
   readonly index?: Part | undefined
 }
@@ -73,13 +73,17 @@ export async function logsIn({ objects, path }: PartStore): Promise<ReadonlySet<
   return new Set(found.flatMap(({ name }) => (/logs\/(\w+)\//.exec(name)?.[1] as LogKey | undefined) ?? []))
 }
 
-interface Index {
+interface Inventory {
   readonly frames: Part
   readonly pages: readonly (readonly [first: string, page: Part])[]
   /** A block whose header cannot be read, and which may have records of anybody. */
   readonly unreadable?: number | undefined
 }
-const index = object<Index>({ frames: part, pages: list(tuple(text(), part)), unreadable: optional(count) })
+const inventory = object<Inventory>({
+  frames: part,
+  pages: list(tuple(text(), part)),
+  unreadable: optional(count),
+})
 
 /** An actor, and the blocks with any of its records, ascending. */
 export type NameBlocks = readonly [actor: ActorKey, blocks: readonly number[]]
@@ -189,7 +193,7 @@ export class LogUpload {
   }
 
   /**
-   * Writes the rest, and the index. That needs the blocks which the log had before this upload. `earlier` can supply the
+   * Writes the rest, and the inventory. That needs the blocks which the log had before this upload. `earlier` can supply the
    * first of them more cheaply than the archive.
    */
   async finish(earlier?: Source): Promise<LogEntry> {
@@ -198,7 +202,7 @@ export class LogUpload {
     const pages = pagesOf(names.blocks)
     const path = pathOf(entry.key)
     const parts = await this.#store.writeValues(`${path}pages`, [entry.frames, ...pages])
-    const content: Index = {
+    const content: Inventory = {
       frames: parts[0]!,
       pages: pages.map((each, n) => [each[0]![0], parts[n + 1]!]),
       unreadable: names.unreadable,
@@ -236,11 +240,11 @@ function pagesOf(names: ReadonlyMap<ActorKey, readonly number[]>): readonly (rea
   return pages
 }
 
-/** Reads a stored log. It keeps the index and the table of frames, but no blocks. All methods reject with BadObject. */
+/** Reads a stored log. It keeps the inventory and the table of frames, but no blocks. All methods reject with BadObject. */
 export class StoredLog {
   readonly entry: LogEntry
   readonly #store: PartStore
-  #index: Promise<Index> | undefined
+  #inventory: Promise<Inventory> | undefined
   #frames: Promise<readonly Frame[]> | undefined
   #scanned: Promise<Names> | undefined
 
@@ -293,7 +297,7 @@ export class StoredLog {
     return end - blocks.length + blocks.findIndex((block) => (stampOf(block) ?? 0) > stamp)
   }
 
-  /** The actors of a journal in that span, in order, some at a time. Without an index, it reads the whole log once. */
+  /** The actors of a journal in that span, in order, some at a time. Without an inventory, it reads the whole log once. */
   async *names({ from, to }: NameSpan): AsyncGenerator<readonly NameBlocks[]> {
     const inSpan = (rows: Iterable<NameBlocks>) => [...rows].filter(([actor]) => actor >= from && actor < to)
     if (this.entry.index === undefined) {
@@ -301,7 +305,7 @@ export class StoredLog {
       const names = this.#readable(await this.#scanned)
       return yield inSpan(names.blocks).sort(([a], [b]) => (a < b ? -1 : 1))
     }
-    const { pages } = this.#readable(await this.#readIndex())
+    const { pages } = this.#readable(await this.#readInventory())
     const first = Math.max(0, firstWhere(pages, ([name]) => name > from) - 1)
     for (const [, each] of pages.slice(
       first,
@@ -311,29 +315,29 @@ export class StoredLog {
   }
 
   /** Reads the parts that a scan leaves out. */
-  async checkIndex(): Promise<void> {
-    for (const [, each] of (await this.#readIndex()).pages) await this.#store.read([each], anything)
+  async checkInventory(): Promise<void> {
+    for (const [, each] of (await this.#readInventory()).pages) await this.#store.read([each], anything)
   }
 
   /** All parts of the log. */
   async parts(): Promise<readonly Part[]> {
     const frames = (await this.frames()).map(([each]) => each)
     if (this.entry.index === undefined) return frames
-    const content = await this.#readIndex()
+    const content = await this.#readInventory()
     return [...frames, content.frames, ...content.pages.map(([, each]) => each), this.entry.index]
   }
 
   frames(): Promise<readonly Frame[]> {
     if (this.entry.index === undefined) return Promise.resolve(this.entry.frames)
-    this.#frames ??= this.#readIndex().then(
+    this.#frames ??= this.#readInventory().then(
       async ({ frames }) => (await this.#store.read([frames], list(frame)))[0]!,
     )
     return this.#frames
   }
 
-  #readIndex(): Promise<Index> {
-    this.#index ??= this.#store.read([this.entry.index!], index).then(([content]) => content!)
-    return this.#index
+  #readInventory(): Promise<Inventory> {
+    this.#inventory ??= this.#store.read([this.entry.index!], inventory).then(([content]) => content!)
+    return this.#inventory
   }
 
   async #scanNames(): Promise<Names> {
@@ -342,7 +346,7 @@ export class StoredLog {
     return names
   }
 
-  #readable<Found extends Pick<Index, 'unreadable'>>(found: Found): Found {
+  #readable<Found extends Pick<Inventory, 'unreadable'>>(found: Found): Found {
     if (found.unreadable === undefined) return found
     throw this.#store.bad(pathOf(this.entry.key), `has a block that cannot be read (${found.unreadable})`)
   }

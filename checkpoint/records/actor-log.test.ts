@@ -1,4 +1,4 @@
-// Tests an actor's log, its blocks, their index and the replay together. For every prefix of the journal, the replay
+// Tests an actor's log, its blocks, their inventory and the replay together. For every prefix of the journal, the replay
 // gives the state and the calls that the live actor had at that record.
 
 import { isDeepStrictEqual } from 'node:util'
@@ -11,7 +11,7 @@ import { ActorLog, type Slicing } from './actor-log.ts'
 import { CallTable } from './call-table.ts'
 import { Cipher } from './cipher.ts'
 import { decode, encode } from './codec.ts'
-import { type ActorEpoch, JournalIndex } from './journal-index.ts'
+import { type ActorEpoch, JournalInventory } from './journal-inventory.ts'
 import { KEYS, PIECES, VALUE } from './patches.ts'
 import { cut, encodeBlock, type RecordPart, readHeader, UnreadableBlock } from './records.ts'
 import { replay } from './replay.ts'
@@ -115,8 +115,13 @@ const noise = (sequence: number): RecordPart => ({
 })
 
 /** The blocks of the actor's state. Undefined if the journal is not that long. */
-const neededIn = async (index: JournalIndex, length: number): Promise<readonly number[] | undefined> =>
-  (await index.read(length, life.actor)) ? (index.traces(life.actor, length)[0]?.blocks ?? []) : undefined
+const neededIn = async (
+  inventory: JournalInventory,
+  length: number,
+): Promise<readonly number[] | undefined> =>
+  (await inventory.read(length, life.actor))
+    ? (inventory.traces(life.actor, length)[0]?.blocks ?? [])
+    : undefined
 
 describe('actor log', () => {
   // The batcher puts a record that was left over into the next block, together with the newer ones.
@@ -178,9 +183,9 @@ describe('actor log', () => {
             const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '00' })
             const journal = await store.createLog()
             for (const block of blocks) await store.append(journal, block)
-            const index = new JournalIndex(journal, store, async () => {})
+            const inventory = new JournalInventory(journal, store, async () => {})
             for (const length of [blocks.length, seed % (blocks.length + 1), blocks.length]) {
-              const needed = await neededIn(index, length)
+              const needed = await neededIn(inventory, length)
               const restored = replay(
                 life,
                 needed!.map((at) => blocks[at]!),
@@ -195,7 +200,7 @@ describe('actor log', () => {
             }
             const last = replay(
               life,
-              (await neededIn(index, blocks.length))!.map((at) => blocks[at]!),
+              (await neededIn(inventory, blocks.length))!.map((at) => blocks[at]!),
               undefined,
               cipher,
             )
@@ -384,7 +389,7 @@ describe('actor log', () => {
     expect(replay(life, blocks.slice(0, 2))).toMatchObject({ version: 0, state: { list: [1] } })
   })
 
-  test('[read-only-committed]: an index that has read more still answers correctly for a shorter journal', async () => {
+  test('[read-only-committed]: an inventory that has read more still answers correctly for a shorter journal', async () => {
     const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '00' })
     const journal = await store.createLog()
     const log = makeLog({ n: 0 })
@@ -395,10 +400,10 @@ describe('actor log', () => {
     await write()
     void log.writeSnapshot()
     await write()
-    const index = new JournalIndex(journal, store, async () => {})
-    expect(await neededIn(index, 2)).toEqual([1])
-    expect(await neededIn(index, 1)).toEqual([0])
-    expect(await neededIn(index, 3)).toBe(undefined)
+    const inventory = new JournalInventory(journal, store, async () => {})
+    expect(await neededIn(inventory, 2)).toEqual([1])
+    expect(await neededIn(inventory, 1)).toEqual([0])
+    expect(await neededIn(inventory, 3)).toBe(undefined)
   })
 
   test('[snapshot-or-base-first]: a small state is written whole into another journal; chains end before they get long', () => {

@@ -23,7 +23,7 @@ const BYTES_PER_BLOCK = 1024
 const FREE_BLOCK_BYTES = 4 * 1024 * 1024
 /** Skipping this many bytes of other actors costs about as much as encoding one byte, and storing it at three replicas. */
 const SKIPPED_PER_BYTE = 32
-/** An index writes its list of an actor's links again with each one, so n of them cost about n² times this much. */
+/** An inventory writes its list of an actor's links again with each one, so n of them cost about n² times this much. */
 const LINK_BYTES = 16
 const FREE_LINKS = 16
 /** A smaller patch is not worth a block of its own to a restore. A larger one is not read in slices, as a snapshot is. */

@@ -11,7 +11,7 @@
 //
 // - [base-is-acknowledged] A base is acknowledged, and all deltas after it are restated. So it does not matter where the
 //   rolled journal ends.
-// - [base-is-in-last-link] An index knows only an actor's last link in a journal and epoch. So once another link has begun,
+// - [base-is-in-last-link] An inventory knows only an actor's last link in a journal and epoch. So once another link has begun,
 //   nothing builds on the one that it replaces, even if more of that is acknowledged.
 
 import type { LogKey } from '../mesh-types.ts'

@@ -3,7 +3,7 @@
 //     version (1 byte) · header length (4 bytes, big endian) · header (CBOR) · bodies, one after the other
 //
 // The header has the stamp of the block, and for each record its actor, numbers, length and kind. So an
-// index or a history can be built without decoding a body. A body that is larger than a part is split into several
+// inventory or a history can be built without decoding a body. A body that is larger than a part is split into several
 // entries, in one block or in consecutive ones. A record counts only if all its parts are there, so a journal that is
 // cut in the middle of a record ends before it.
 
@@ -89,7 +89,7 @@ export const base = tuple<Base>(count, count, count)
 export const beginsLink = ({ kind, part, tags }: Pick<BlockEntry, 'kind' | 'part' | 'tags'>): boolean =>
   part === 0 && (kind !== 'delta' || tags?.base !== undefined)
 
-/** What an index needs to know of a record. It is in the header, because replicas need not have the key. */
+/** What an inventory needs to know of a record. It is in the header, because replicas need not have the key. */
 export interface Tags {
   /** The actor has nothing to do before this time of the wall clock, unless it is called. */
   readonly wakeAt?: number | undefined

@@ -2,7 +2,7 @@
 //
 //     entry 0, entry 1, … entry n − 1 | block 0, signature 0, block 1, signature 1, …
 //
-// The number of blocks is known beforehand, so the index comes first, and a copy can grow in place while it is fetched.
+// The number of blocks is known beforehand, so their table comes first, and a copy can grow in place while it is fetched.
 // An entry says where its block is, and has the root of the Merkle tree that the block has completed. Seven blocks have
 // the roots of blocks 3, 5 and 6, as in a Fenwick tree. So a proof needs no hashing, and nothing is kept in memory.
 //
@@ -79,7 +79,7 @@ type Signed = Entry & Pick<Proof, 'stored' | 'signature'>
 /** Calls must not overlap. Those that meet damage throw {@link DamagedCopyError}. */
 export class SegmentFile {
   readonly log: LogKey
-  /** The number of blocks for which the index has room. */
+  /** The number of blocks for which the table has room. */
   readonly capacity: number
   readonly #directory: string
   #stage: Stage
@@ -347,10 +347,10 @@ export class SegmentFile {
     isWanted: (entry: Entry) => boolean | 'last',
   ): AsyncGenerator<Signed> {
     for (let next = from, end = to; next < end; ) {
-      const index = await readAt(file, next * ENTRY_BYTES, Math.min(end - next, WINDOW_BLOCKS) * ENTRY_BYTES)
+      const table = await readAt(file, next * ENTRY_BYTES, Math.min(end - next, WINDOW_BLOCKS) * ENTRY_BYTES)
       const window: Entry[] = []
       for (let bytes = 0; next < end && bytes < WINDOW_BYTES; next++) {
-        const entry = this.#decode(index.subarray(window.length * ENTRY_BYTES), next)
+        const entry = this.#decode(table.subarray(window.length * ENTRY_BYTES), next)
         if (entry === undefined && window.length === 0) throw new DamagedCopyError(this.log, next)
         if (entry === undefined) break
         const wanted = isWanted(entry)

@@ -4,7 +4,7 @@
 // - [recover-before-balancing] Nothing moves while a lost boot has to be recovered: its shards come first, and their
 //   new owners change the balance.
 // - [copies-before-load] Nothing moves to even out the load while a new replica fetches cold segments. It would get most of
-//   the shards, read their actors from other peers, and index each segment at once, all at the cost of the missing copies.
+//   the shards, read their actors from other peers, and inventory each segment at once, all at the cost of the missing copies.
 // - [moves-are-suggestions] No caller waits for the sake of a better fit. The head only suggests a move, and the host
 //   carries it out when no long call is running in the shard. Only shards that must follow the head are moved at once.
 

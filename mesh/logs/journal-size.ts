@@ -31,7 +31,7 @@ export function isMostlyHistory(
 
 /** Journals grow once the cold segments have as many bytes as this many full ones: 8 GiB by default. */
 const SEGMENTS_BEFORE_GROWTH = 512
-/** 256 MiB by default. A recent journal has its index in memory, and compacting a segment needs room for a copy of it. */
+/** 256 MiB by default. A recent journal has its inventory in memory, and compacting a segment needs room for a copy of it. */
 const MOST_GROWTH = 16
 
 /** The size of a full journal in a mesh with so much data. A terabyte has 5,000 segments, where it would have 60,000. */

@@ -45,11 +45,11 @@ type Table = Pick<RegistryState, 'access'>
 type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
 /** Cached, because the sender's role is looked up for every message. */
-const indexes = new WeakMap<Access, ReadonlyMap<PeerId, MemberEntry>>()
+const byPeer = new WeakMap<Access, ReadonlyMap<PeerId, MemberEntry>>()
 
 export function memberOf({ access }: Table, peer: PeerId): MemberEntry | undefined {
-  if (!indexes.has(access)) indexes.set(access, new Map(access.members.map((each) => [each.peer, each])))
-  return indexes.get(access)!.get(peer)
+  if (!byPeer.has(access)) byPeer.set(access, new Map(access.members.map((each) => [each.peer, each])))
+  return byPeer.get(access)!.get(peer)
 }
 
 export const hasSecret = ({ access }: Table): boolean => access.secrets.length > 0

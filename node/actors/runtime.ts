@@ -71,8 +71,8 @@ import { MEMBER } from './messages/member-requests.ts'
 import { CHANGES } from './messages/watch-frames.ts'
 import { Queries } from './query/queries.ts'
 import { Eraser } from './storage/erasure/eraser.ts'
-import { headStart } from './storage/index/head-start.ts'
-import { Indexes } from './storage/index/indexes.ts'
+import { headStart } from './storage/inventory/head-start.ts'
+import { Inventories } from './storage/inventory/inventories.ts'
 import { PastLogs } from './storage/past/past-logs.ts'
 import { BlockCache } from './storage/read/block-cache.ts'
 import { HistoryReader, type RecordedState } from './storage/read/history-reader.ts'
@@ -126,7 +126,7 @@ export interface Harness {
 export interface RuntimeInit {
   readonly mesh: MeshHandle
   readonly store: LogStore
-  /** For the index of sleeping actors. Default: one in memory. */
+  /** For the inventory of sleeping actors. Default: one in memory. */
   readonly table?: SortedTable
   /** For the rows of the app's indexes. Default: one in memory. */
   readonly rows?: SortedTable
@@ -235,14 +235,14 @@ export class Runtime {
       init.harness,
     )
     const cache = new BlockCache(limits.cacheBytes)
-    const indexes = new Indexes({
+    const inventories = new Inventories({
       mesh,
       store,
       clock,
       table: init.table ?? new MemoryTable(),
       pause,
       keep: (journal, blockNumber, block) => cache.set(journal, blockNumber, block),
-      added: () => this.#hosting.host.indexed(),
+      added: () => this.#hosting.host.inventoried(),
       failed: (err) =>
         logger.warn({ err }, 'the index of sleeping actors has failed. It is made again from the logs'),
     })
@@ -250,12 +250,12 @@ export class Runtime {
       mesh,
       store,
       clock,
-      indexes,
+      inventories,
       cache,
       records: new RecordCache(limits.recordBytes),
     })
     const acknowledged = (journal: LogKey): number | undefined => this.#hosting.journals.acknowledged(journal)
-    serveRestores(mesh, { store, indexes, acknowledged })
+    serveRestores(mesh, { store, inventories, acknowledged })
     const pastLogs = new PastLogs(mesh, store, clock)
     const { archivedJournals = () => this.archiver.journals() } = init
     const copies = new JournalCopies({ reader, pastLogs, archivedJournals, clock })
@@ -305,7 +305,7 @@ export class Runtime {
     const parts: RuntimeParts = {
       ...services,
       store,
-      indexes,
+      inventories,
       pastLogs,
       journalCopies: copies,
       reader,
@@ -621,7 +621,7 @@ export class Runtime {
     this.#hosting.host.stop(new MeshUnavailableError('this node was closed', { executed: 'unknown' }))
     this.#client.look()
     this.#subscriptions.close()
-    this.#parts.indexes.stop()
+    this.#parts.inventories.stop()
     this.#charges.stop()
     this.eraser.stop()
     this.archiver.stop()
@@ -736,7 +736,7 @@ export class Runtime {
   #follow(): void {
     this.#mesh.onRegistry(() => {
       if (this.#closed) return
-      this.#parts.indexes.registryChanged()
+      this.#parts.inventories.registryChanged()
       this.#hosting.host.registryChanged()
       this.#client.registryChanged()
       this.#daemons.registryChanged()
@@ -779,7 +779,7 @@ export class Runtime {
   #makeHosting(): Hosting {
     return makeHosting({
       ...this.#parts,
-      isOnDisk: (journal) => this.#parts.indexes.isOnDisk(journal),
+      isOnDisk: (journal) => this.#parts.inventories.isOnDisk(journal),
       target: (key, bytes) => ({ ...this.#target(typeOfActor(key), nameOfActor(key)), init: bytes }),
       deliver: (call, over, waits) => this.#client.deliver(call, over, waits),
       eraseLetters: (actor, signal) => this.deadLetters.eraseSurely(actor, signal),

@@ -9,7 +9,7 @@
 // which makes every stamp a consistent cut of the mesh, and nobody has to pause for it.
 //
 // - [stamps-follow-causes] A stamp is at least that of every frame which this peer has received, every command that
-//   it has applied, and every block that it has indexed. Each frame and command carries its sender's.
+//   it has applied, and every block that it has inventoried. Each frame and command carries its sender's.
 // - [only-hosts-move-stamps] Other peers can move the clock ahead only as far as an honest clock may be wrong. Otherwise a
 //   caller could use up all stamps.
 

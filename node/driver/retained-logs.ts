@@ -1,7 +1,7 @@
 // Keeps the logs that the mesh has retired for a day, so that the past can be read although the present is compacted (ADR 0077).
 // Nothing in the protocol depends on them. They are stored like the logs of an archive (checkpoint/archive/stored-log.ts):
 //
-//     logs/<key>/…            the blocks, compressed, and the index of names
+//     logs/<key>/…            the blocks, compressed, and the inventory of names
 //     logs/<key>/descriptor   what is needed to read them. It is written last, and removed first
 //
 // - [retain-before-drop] The store drops a retired log only when it is retained, or will never be. The core repeats the drop

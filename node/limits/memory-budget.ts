@@ -6,7 +6,7 @@ const MIB = 2 ** 20
 
 /** A peer at rest takes 150 MiB. */
 export const MIN_MEMORY_BYTES = 256 * MIB
-/** What a busy peer takes without actors: code, V8's young generation, and the indexes of recent journals. */
+/** What a busy peer takes without actors: code, V8's young generation, and the inventories of recent journals. */
 const BASE_BYTES = 384 * MIB
 /** V8 lets its heap grow to four times the live objects. Calls and caches need a part, too. */
 const BUDGET_PER_ACTOR_BYTE = 5

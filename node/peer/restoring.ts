@@ -179,8 +179,8 @@ export async function fill(
   let doneBytes = 0
   async function* blocksOf(journal: JournalEntry): Blocks {
     const log = reader.log(journal.key)
-    // A file that is damaged anywhere has been handled badly, even if the damage is in an index that is not needed here.
-    if (isFile) await log.checkIndex()
+    // A file that is damaged anywhere has been handled badly, even if the damage is in an inventory that is not needed here.
+    if (isFile) await log.checkInventory()
     for await (const blocks of log.scan(0, lengthOf(journal))) {
       yield blocks
       doneBytes += bytesPerBlock(journal) * blocks.length

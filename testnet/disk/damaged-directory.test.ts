@@ -173,7 +173,7 @@ describe('small files', () => {
   })
 })
 
-describe('the index of sleeping actors', () => {
+describe('the inventory of sleeping actors', () => {
   class Sleeper extends Counter {
     static readonly options = { idleMs: 50 }
   }
@@ -203,7 +203,7 @@ describe('the index of sleeping actors', () => {
     { timeout: 120_000 },
     async (_how, size, spoil) => {
       const nodes = await meshOf(size, options)
-      // Only the replicas of a cold segment have an index, and all actors may have fallen asleep in open journals.
+      // Only the replicas of a cold segment have an inventory, and all actors may have fallen asleep in open journals.
       const indexed = () => nodes.find(({ dataDir }) => existsSync(join(dataDir, 'index')))
       await addToAll(nodes[0], 1)
       while (indexed() === undefined) await add(nodes[0])
@@ -256,7 +256,7 @@ describe('the file of a cold segment', () => {
       for (const damage of DAMAGES) {
         await nodes[2]!.close()
         damageFile(file, damage)
-        // Only a read finds wrong bytes, and a new index reads everything.
+        // Only a read finds wrong bytes, and a new inventory reads everything.
         if (damage === 'flip' || damage === 'zero')
           rmSync(join(dataDir, 'index'), { recursive: true, force: true })
         lose(dataDir, ...alsoLost)

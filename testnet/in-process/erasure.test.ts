@@ -192,7 +192,7 @@ test.each([0, 5000])(
     await mesh.advance(ms)
     for (let n = 0; n < 100; n++) await mesh.actor(Customer, `${n}`).move('Baker Street')
     for (const peer of mesh.peers) {
-      await mesh.peer(peer).actorState(Customer, 'ada') // makes the index
+      await mesh.peer(peer).actorState(Customer, 'ada') // makes the inventory
       const read = vi.spyOn(peerOf(peer).store, 'read')
       expect(await mesh.peer(peer).actorState(Customer, 'ada')).toMatchObject({
         state: { address: ADDRESS },

@@ -1,4 +1,4 @@
-// Lets any peer find out which actors exist. A shard's owner is authoritative. The indexes of its journals may lag
+// Lets any peer find out which actors exist. A shard's owner is authoritative. The inventories of its journals may lag
 // slightly, but also answer while the owner is away.
 
 import { isTaken } from '../../../checkpoint/records/records.ts'
@@ -19,8 +19,8 @@ import { noSuchActor } from '../call/call-errors.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { MEMBER, type Member } from '../messages/member-requests.ts'
 import { segmentsIn } from '../storage/compaction/uses.ts'
-import type { Extent, NameRange, PlacedTrace } from '../storage/index/cold-segment-index.ts'
-import { RANGE, type Rows } from '../storage/index/journal-requests.ts'
+import type { Extent, NameRange, PlacedTrace } from '../storage/inventory/cold-segment-inventory.ts'
+import { RANGE, type Rows } from '../storage/inventory/journal-requests.ts'
 import { newestFirst, newestOf, openSegments, traceIn } from '../storage/read/restore.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { entryIn } from '../type/actor-entry.ts'
@@ -186,7 +186,7 @@ export class Directory {
           range,
         )
         if (doubt) unreadable.set(journal, doubt)
-        // While a replica builds its index, each answer repeats all earlier ones.
+        // While a replica builds its inventory, each answer repeats all earlier ones.
         for (const [actor, own] of rows)
           traces.set(actor, [...(traces.get(actor) ?? []), ...own.filter(({ order }) => !read.has(order))])
         for (const each of orders) read.add(each)

@@ -1,7 +1,7 @@
 // Brings the timeline of a mesh up to a watermark, again and again. One round, after a roll and a quiet moment:
 //
 //     replays the registry from where the catalog ends    open B, close A at 912 blocks, retire A
-//     uploads what the catalog lacks                       A from block 880 on, with its index; B up to block 35; the commands
+//     uploads what the catalog lacks                       A from block 880 on, with its inventory; B up to block 35; the commands
 //     writes a manifest                                    "any stamp up to the watermark can be restored"
 //
 // A round after an outage of hours is the same, only longer, and finds the retired logs among the retained ones. So does the

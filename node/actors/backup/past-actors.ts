@@ -1,4 +1,4 @@
-// Reads some actors as they were at a moment. The index of each journal names the blocks of an actor, and these are read
+// Reads some actors as they were at a moment. The inventory of each journal names the blocks of an actor, and these are read
 // backwards, only as far as its last snapshot. Many actors are read together, so that they share the reads of their blocks.
 //
 // - [missing-log-is-no-absence] An actor is absent only if every journal of its shard was read. A journal that is nowhere
@@ -9,7 +9,7 @@
 import { inParallel } from '../../../checkpoint/archive/in-parallel.ts'
 import type { NameBlocks, NameSpan, StoredLog } from '../../../checkpoint/archive/stored-log.ts'
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
-import { headerOf } from '../../../checkpoint/records/journal-index.ts'
+import { headerOf } from '../../../checkpoint/records/journal-inventory.ts'
 import { patched } from '../../../checkpoint/records/patches.ts'
 import { blockOf } from '../../../checkpoint/records/records.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'

@@ -500,8 +500,8 @@ export class Host {
     this.#compactor.quotaChanged()
   }
 
-  /** Another cold segment is in the index on disk. */
-  indexed(): void {
+  /** Another cold segment is in the inventory on disk. */
+  inventoried(): void {
     if (!this.#over) this.#scan.ask()
   }
 

@@ -6,7 +6,7 @@
 // - [bounded-drain] A shard's actors leave together, once no call runs (drain.ts). Calls that outlast `PATIENCE_MS` are
 //   interrupted, and run again at the next owner.
 // - [few-shards-at-a-time] Shards with many awake actors take turns, and serve until theirs has come. By then, the replicas
-//   have indexed the open journal, so the next owner finds each actor at once.
+//   have inventoried the open journal, so the next owner finds each actor at once.
 
 import { isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
@@ -16,8 +16,8 @@ import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
 import { Batches } from '../../scheduling/command-batches.ts'
 import type { Departure } from '../activation/activation.ts'
 import { Drain, LONG_CALL_MS, tenureKey } from '../activation/drain.ts'
-import { FIRST_DUE } from '../storage/index/cold-segment-index.ts'
-import { DUE } from '../storage/index/journal-requests.ts'
+import { FIRST_DUE } from '../storage/inventory/cold-segment-inventory.ts'
+import { DUE } from '../storage/inventory/journal-requests.ts'
 import type { HostParts } from './residents.ts'
 
 /** How long a hashed shard waits for its long calls. A leaving peer uses its own deadline instead. */
@@ -38,9 +38,9 @@ const GROWTH = 0.25
 const WARM_UP_MS = 100
 /** A shard that takes longer is waiting for something else, and holds up no others. */
 const TURN_MS = 250
-/** A journal with fewer blocks is indexed within a round trip. */
+/** A journal with fewer blocks is inventoried within a round trip. */
 const FEW_BLOCKS = 64
-const INDEXING_MS = 3000
+const INVENTORY_MS = 3000
 
 interface Released extends ShardEpoch {
   readonly length: number
@@ -55,8 +55,8 @@ export class Releaser {
   readonly #batches: Batches<LogKey, Released>
   /** One round trip to the head, shared by all moving shards. */
   #answered: Promise<unknown> | undefined
-  /** By open journal, while its replicas index it. */
-  readonly #indexing = new Map<LogKey, Promise<unknown>>()
+  /** By open journal, while its replicas inventory it. */
+  readonly #inventorying = new Map<LogKey, Promise<unknown>>()
   /** The awake actors of the shards that have their turn. */
   #ending = 0
   /** Those that have had it, since the last time when no shard was moving. */
@@ -126,7 +126,7 @@ export class Releaser {
         (each) => each.boot === boot && each.status.kind === 'open' && sameClass(each.class, options.class),
       )
     const length = (open && journals.acknowledged(open.key)) ?? 0
-    const timeoutMs = Math.min(INDEXING_MS, this.#leftMs / 2)
+    const timeoutMs = Math.min(INVENTORY_MS, this.#leftMs / 2)
     if (open === undefined || length < FEW_BLOCKS || timeoutMs <= 0) return undefined
     const { key: journal, order, replicas } = open
     const others = mesh
@@ -135,15 +135,15 @@ export class Releaser {
         ({ peer, liveness }) =>
           peer !== mesh.self && liveness === 'alive' && replicas.some((each) => each.peer === peer),
       )
-    const indexing =
-      this.#indexing.get(journal) ??
+    const inventorying =
+      this.#inventorying.get(journal) ??
       Promise.allSettled(
         others.map(({ peer }) =>
           mesh.ask(peer, DUE, { journal, order, length, after: FIRST_DUE, limit: 1 }, timeoutMs),
         ),
-      ).finally(() => this.#indexing.delete(journal))
-    this.#indexing.set(journal, indexing)
-    return indexing
+      ).finally(() => this.#inventorying.delete(journal))
+    this.#inventorying.set(journal, inventorying)
+    return inventorying
   }
 
   async #release(shard: ShardEntry): Promise<void> {

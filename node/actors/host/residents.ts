@@ -4,7 +4,7 @@
 // - [one-activation] A name has at most one activation, and only that writes its records. While it has none,
 //   compaction can lock it to write one. Lookups and the shard's release wait for that.
 // - [memory-has-own-records] Memory has every name that has written into a journal of this boot during its shard's current
-//   epoch, until that journal is retired or in the index on disk. Such a segment is not read to find a name.
+//   epoch, until that journal is retired or in the inventory on disk. Such a segment is not read to find a name.
 //   A name stays as long as any link of its chain is in such a journal, because compaction takes the names from here.
 
 import { linksOf } from '../../../checkpoint/records/links.ts'
@@ -27,7 +27,7 @@ export interface HostInit extends HostServices {
   readonly boot: BootId
   readonly types: ActorTypes
   readonly wakeUps: WakeUps
-  /** Whether the index on disk has that cold segment. */
+  /** Whether the inventory on disk has that cold segment. */
   readonly isOnDisk: (journal: LogKey) => boolean
   /** The share of the heap that is in use, from 0 to 1. */
   readonly heapUsed: () => number
@@ -237,7 +237,7 @@ export class Residents {
         .catch(() => {}) // It has left.
   }
 
-  /** Drops what the registry has taken away, and what the index on disk has by now. */
+  /** Drops what the registry has taken away, and what the inventory on disk has by now. */
   follow(): void {
     const { mesh, boot, isOnDisk, taskQueue } = this.#init
     const { journals } = mesh.registry!

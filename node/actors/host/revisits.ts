@@ -5,7 +5,7 @@
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'
 import { sleep, within } from '../../ports/timing.ts'
-import type { Due } from '../storage/index/cold-segment-index.ts'
+import type { Due } from '../storage/inventory/cold-segment-inventory.ts'
 import type { HostParts, Resident } from './residents.ts'
 
 /** Twenty starts a second go unnoticed beside calls, and reach 70,000 actors in an hour. */
@@ -41,7 +41,7 @@ export class Revisits {
     if (needsRevisit(name)) this.#add(() => this.#start(name.key, () => true))
   }
 
-  /** `read` pages through the segment's index by due time, and returns nothing once the segment is gone. */
+  /** `read` pages through the segment's inventory by due time, and returns nothing once the segment is gone. */
   addSegment(
     read: (after: Due, limit: number) => Promise<readonly Due[]>,
     after: Due = [NEVER, parseActorKey('')],

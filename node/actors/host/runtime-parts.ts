@@ -3,14 +3,14 @@
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import type { CallServices } from '../call/call-services.ts'
 import type { Client } from '../call/client.ts'
-import type { Indexes } from '../storage/index/indexes.ts'
+import type { Inventories } from '../storage/inventory/inventories.ts'
 import type { PastLogs } from '../storage/past/past-logs.ts'
 import type { JournalCopies } from '../storage/read/journal-copies.ts'
 import type { Hosting, PeerParts } from './hosting.ts'
 
 export interface RuntimeParts extends PeerParts, Pick<CallServices, 'closed' | 'checkOpen'> {
   readonly store: LogStore
-  readonly indexes: Indexes
+  readonly inventories: Inventories
   readonly pastLogs: PastLogs
   readonly journalCopies: JournalCopies
   readonly client: Client

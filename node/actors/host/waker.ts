@@ -1,4 +1,4 @@
-// Wakes the actors that are due in segments: for an alarm, or because they had work at a former owner. The index of each
+// Wakes the actors that are due in segments: for an alarm, or because they had work at a former owner. The inventory of each
 // segment lists them by time, and memory has only a cursor into each list.
 //
 // - [newest-record-sets-due] An entry counts only if that segment has the actor's newest record. Otherwise the newer one
@@ -11,7 +11,7 @@ import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, parseActorKey } from '../../../mesh/ids.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import type { Listing, Uses } from '../storage/compaction/uses.ts'
-import { type Due, dueOf, type Extent } from '../storage/index/cold-segment-index.ts'
+import { type Due, dueOf, type Extent } from '../storage/inventory/cold-segment-inventory.ts'
 import { WakeUps } from '../task-queue/alarm-clock.ts'
 import type { HostParts, Resident } from './residents.ts'
 import type { Revisits } from './revisits.ts'

@@ -21,7 +21,7 @@ import {
   type WorkflowsWanted,
 } from '../messages/open-workflow-requests.ts'
 import { useOf } from '../storage/compaction/uses.ts'
-import { type Due, FIRST_DUE } from '../storage/index/cold-segment-index.ts'
+import { type Due, FIRST_DUE } from '../storage/inventory/cold-segment-inventory.ts'
 import { restore } from '../storage/read/restore.ts'
 import type { HostParts, Resident } from './residents.ts'
 

@@ -30,7 +30,7 @@ import {
   RANGE,
   SUMMARY,
   TRACES,
-} from '../../../node/actors/storage/index/journal-requests.ts'
+} from '../../../node/actors/storage/inventory/journal-requests.ts'
 import { digestOfValue, nextValue } from '../../../node/actors/watch/values.ts'
 import { ActorUnavailableError, UnserialisableStateError } from '../../../node/api/errors.ts'
 import {

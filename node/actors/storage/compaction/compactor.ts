@@ -35,7 +35,7 @@ import { classKey } from '../../../../mesh/registry/class.ts'
 import { isDoomed } from '../../../../mesh/registry/erasure.ts'
 import type { JournalEntry, ShardEntry, Tally } from '../../../../mesh/registry/types.ts'
 import { Backoff, Debounce, sleep } from '../../../ports/timing.ts'
-import { type Extent, FIRST_DUE } from '../index/cold-segment-index.ts'
+import { type Extent, FIRST_DUE } from '../inventory/cold-segment-inventory.ts'
 import type { JournalReader } from '../read/journal-reader.ts'
 import { EXPIRY_LOOK_MS } from '../read/passive.ts'
 import type { CompactionWriter } from './compaction-writer.ts'
@@ -180,7 +180,7 @@ export class Compactor {
       listing,
     }))
     const free = all.filter(({ journal }) => !this.#busy.has(journal.key))
-    // At once: a recent journal has its index in memory, and nobody replaces its lost replicas.
+    // At once: a recent journal has its inventory in memory, and nobody replaces its lost replicas.
     for (const each of free)
       if (each.journal.coldSegment === undefined && this.#isUnsettled(each))
         void this.#work(each, (use) => this.#settle(use, each))

@@ -4,7 +4,7 @@
 
 import { linksOf } from '../../../../checkpoint/records/links.ts'
 import { type BlockEntry, isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
-import type { Extent } from '../index/cold-segment-index.ts'
+import type { Extent } from '../inventory/cold-segment-inventory.ts'
 import type { CompactionWriter } from './compaction-writer.ts'
 import type { CompactionParts, StoredName } from './parts.ts'
 

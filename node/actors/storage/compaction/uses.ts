@@ -5,7 +5,7 @@ import type { ActorKey, LogKey } from '../../../../mesh/ids.ts'
 import { classKey } from '../../../../mesh/registry/class.ts'
 import { addCount, difference } from '../../../../mesh/registry/segment-lists.ts'
 import type { JournalEntry, RegistryState, Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
-import type { Extent } from '../index/cold-segment-index.ts'
+import type { Extent } from '../inventory/cold-segment-inventory.ts'
 
 export const segmentsIn = (
   { segments }: ShardEntry,

@@ -24,13 +24,13 @@ import { checkHost } from '../../../driver/rights.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import type { RuntimeLogger } from '../../../ports/runtime-events.ts'
 import { Debounce, pollUntil } from '../../../ports/timing.ts'
-import type { Indexes } from '../index/indexes.ts'
+import type { Inventories } from '../inventory/inventories.ts'
 
 interface EraserParts {
   readonly mesh: MeshHandle
   readonly clock: Clock
   readonly store: LogStore
-  readonly indexes: Indexes
+  readonly inventories: Inventories
   readonly logger: RuntimeLogger
   readonly purgeRows: () => Promise<void>
   /** Waits for the archiver for that long at most. Never rejects. */
@@ -120,13 +120,13 @@ export class Eraser {
   }
 
   async #purge(erasure: Erasure, retains: boolean): Promise<void> {
-    const { mesh, store, indexes, logger, purgeRows, flushArchive } = this.#init
+    const { mesh, store, inventories, logger, purgeRows, flushArchive } = this.#init
     this.#isPurging = true
     try {
       await flushArchive(ARCHIVE_MS) // Otherwise each erasure would leave a gap there.
       await mesh.retained.purge((log) => isBefore(erasure, log)) // [purge-covers-retained]
       await store.purge()
-      await indexes.purge()
+      await inventories.purge()
       await purgeRows()
       const result = await mesh.command({ kind: 'purged', round: erasure.round, retains })
       if (!result.ok) throw new Error(result.detail)

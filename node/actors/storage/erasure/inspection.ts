@@ -1,17 +1,17 @@
-// Finds out whether a journal has data that an erasure must remove. It compares what the journal's index has of each name
+// Finds out whether a journal has data that an erasure must remove. It compares what the journal's inventory has of each name
 // with the name's newest record, wherever that is. So it needs neither the class, nor the key, nor a list of deletions.
 //
 // - [inspect-every-name] A journal is spared only if each name in it has just its living incarnation there. That includes
 //   the names of shards that have dropped the journal.
 
-import type { Contents } from '../../../../checkpoint/records/journal-index.ts'
+import type { Contents } from '../../../../checkpoint/records/journal-inventory.ts'
 import { isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, peerOfBoot } from '../../../../mesh/ids.ts'
 import { timeOf } from '../../../../mesh/registry/stamps.ts'
 import { erasesHistory } from '../../type/reserved.ts'
 import type { CompactionParts } from '../compaction/parts.ts'
-import type { Extent } from '../index/cold-segment-index.ts'
-import { LENGTH } from '../index/journal-requests.ts'
+import type { Extent } from '../inventory/cold-segment-inventory.ts'
+import { LENGTH } from '../inventory/journal-requests.ts'
 import { isExpired } from '../read/passive.ts'
 import { type Newest, newestOf, openSegments } from '../read/restore.ts'
 
@@ -66,7 +66,7 @@ async function newestAnywhere(
     return { ...segment, length: await lengths.get(journal)! }
   })
   const newest = await newestOf(reader, actor, [...(await Promise.all(open)), ...shard.segments], shard)
-  // A journal that has ended meanwhile may be indexed at another length.
+  // A journal that has ended meanwhile may be inventoried at another length.
   const isCurrent = mesh.registry!.shards.of(actor)?.segments === shard.segments
   return isCurrent ? newest : newestAnywhere(parts, actor, new Map())
 }

@@ -120,7 +120,7 @@ export class Inspector {
     if (status.length === 0) return true
     const extent = { journal, order, length: status.length }
     if (await hasErasedData(this.#init, extent)) return false
-    // No owner does this for a stranded journal, whose index would stay in memory.
+    // No owner does this for a stranded journal, whose inventory would stay in memory.
     if (entry.coldSegment === undefined)
       await mesh.command({ kind: 'markCold', journal, bytes: await reader.sizeHere(extent) })
     return true

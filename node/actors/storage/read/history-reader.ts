@@ -9,7 +9,7 @@
 // where history-search.ts looks for it.
 
 import { isError } from '../../../../checkpoint/realms.ts'
-import { headerOf } from '../../../../checkpoint/records/journal-index.ts'
+import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
 import type { Keyring } from '../../../../checkpoint/records/keyring.ts'
 import { linksOf } from '../../../../checkpoint/records/links.ts'
 import type { Base } from '../../../../checkpoint/records/records.ts'
@@ -32,7 +32,7 @@ import { sleep } from '../../../ports/timing.ts'
 import { cipherFor } from '../../messages/encryption.ts'
 import { textOf } from '../../messages/remote-error.ts'
 import type { ActorEntry } from '../../type/actor-entry.ts'
-import { LENGTH } from '../index/journal-requests.ts'
+import { LENGTH } from '../inventory/journal-requests.ts'
 import {
   type HistoryLine,
   type HistoryRequest,
@@ -141,8 +141,8 @@ export class HistoryReader {
     this.#cipherOf(entry) // before anything is read in vain
     const behind = await this.#catchUp()
     // If a segment cannot be read, a search of the others may still find an older state. It also reports why.
-    const indexed = await this.#lookUp(entry, makeRef).catch(() => undefined)
-    if (indexed !== undefined) return { ...indexed, doubts: [...behind, ...indexed.doubts] }
+    const lookedUp = await this.#lookUp(entry, makeRef).catch(() => undefined)
+    if (lookedUp !== undefined) return { ...lookedUp, doubts: [...behind, ...lookedUp.doubts] }
     const { found, unreadable } = await this.#readLive(entry, NO_BOUND, 1, true)
     const doubts = [...behind, ...unreadable]
     const state = found[0] && (await this.#stateOf(entry, found[0], makeRef))
@@ -156,7 +156,7 @@ export class HistoryReader {
     })
   }
 
-  /** Finds the newest state by the indexes, as a new owner would. Undefined if the name has another incarnation, or none. */
+  /** Finds the newest state by the inventories, as a new owner would. Undefined if the name has another incarnation, or none. */
   async #lookUp(
     entry: ActorEntry,
     makeRef: MakeRef,
@@ -171,7 +171,7 @@ export class HistoryReader {
       length: await this.#looseLengthOf(mesh.registry!.journals.get(segment.journal)!, doubts),
     }))
     const newest = await newestOf(reader, actor, [...(await Promise.all(open)), ...shard.segments], shard)
-    // A journal that has ended meanwhile may be indexed at another length.
+    // A journal that has ended meanwhile may be inventoried at another length.
     const isCurrent = mesh.registry!.shards.of(actor)?.segments === shard.segments
     if (newest?.incarnation !== incarnation || !isCurrent) return undefined
     const blocks = await reader.read(linksOf(newest))

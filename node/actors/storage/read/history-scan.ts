@@ -1,7 +1,7 @@
-// Reads one actor's records from one journal, the newest first. It reads only the blocks that the journal's index names.
+// Reads one actor's records from one journal, the newest first. It reads only the blocks that the journal's inventory names.
 
 import type { ActorKey, CallerId } from '../../../../checkpoint/mesh-types.ts'
-import { headerOf } from '../../../../checkpoint/records/journal-index.ts'
+import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
 import {
   type Base,
   type BlockEntry,

@@ -1,5 +1,5 @@
 // One way to read the past from any journal: a live one, one that a host has retained, or one in the archive. Each has an
-// index of names, so a reader asks for the blocks of its actors, and reads only these.
+// inventory of names, so a reader asks for the blocks of its actors, and reads only these.
 
 import { StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts'
 import type { NameBlocks, NameSpan, StoredLog } from '../../../../checkpoint/archive/stored-log.ts'
@@ -7,7 +7,7 @@ import { stampOf } from '../../../../checkpoint/records/records.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { within } from '../../../ports/timing.ts'
-import type { Extent } from '../index/cold-segment-index.ts'
+import type { Extent } from '../inventory/cold-segment-inventory.ts'
 import type { PastLogs, RetainedJournals } from '../past/past-logs.ts'
 import type { JournalReader } from './journal-reader.ts'
 

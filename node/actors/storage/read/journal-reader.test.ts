@@ -9,7 +9,7 @@ import type { Segment } from '../../../../mesh/registry/types.ts'
 import { TestClock } from '../../../../testnet/in-process/test-support/clocks.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
-import { Indexes } from '../index/indexes.ts'
+import { Inventories } from '../inventory/inventories.ts'
 import { BlockCache } from './block-cache.ts'
 import { JournalReader } from './journal-reader.ts'
 import { serveRestores } from './journal-service.ts'
@@ -29,8 +29,8 @@ const stopped: Clock = {
 }
 
 const nothing = async (): Promise<void> => {}
-const indexesOf = (store: LogStore): Indexes =>
-  new Indexes({
+const inventoriesOf = (store: LogStore): Inventories =>
+  new Inventories({
     mesh: { stamps: { witness: () => {} } } as unknown as MeshHandle,
     store,
     table: new MemoryTable(),
@@ -52,7 +52,7 @@ function readerOf(store: LogStore, parts: Partial<MeshHandle>, clock = stopped):
     mesh: mesh as unknown as MeshHandle,
     store,
     clock,
-    indexes: indexesOf(store),
+    inventories: inventoriesOf(store),
     cache: new BlockCache(1024),
   })
 }
@@ -128,7 +128,7 @@ async function readerBeside(blocks: readonly Uint8Array[]) {
     },
   }
   const reader = readerOf(await open(), mesh)
-  const side = { store: replica, indexes: indexesOf(replica), acknowledged: () => undefined }
+  const side = { store: replica, inventories: inventoriesOf(replica), acknowledged: () => undefined }
   serveRestores(mesh as MeshHandle, side)
   const read = (name: string, length: number) =>
     stateIn(reader, { journal, length, epoch: 1, order: 1 }, lifeOf(name))

@@ -24,9 +24,18 @@ import type {
   NameRange,
   PlacedTrace,
   Summary,
-} from '../index/cold-segment-index.ts'
-import { type Indexes, IndexFailed } from '../index/indexes.ts'
-import { BLOCKS, DUE, NAMES, PLACES, RANGE, type Rows, SUMMARY, TRACES } from '../index/journal-requests.ts'
+} from '../inventory/cold-segment-inventory.ts'
+import { type Inventories, InventoryFailed } from '../inventory/inventories.ts'
+import {
+  BLOCKS,
+  DUE,
+  NAMES,
+  PLACES,
+  RANGE,
+  type Rows,
+  SUMMARY,
+  TRACES,
+} from '../inventory/journal-requests.ts'
 import type { BlockCache } from './block-cache.ts'
 import { CombinedFetch, type Fetches, fetchOf } from './combined-fetch.ts'
 import type { RecordCache } from './record-cache.ts'
@@ -57,7 +66,7 @@ export interface Traced {
 }
 
 const sets = new WeakMap<readonly number[], ReadonlySet<number>>()
-/** The index on disk answers with the same list until its cold segments change. */
+/** The inventory on disk answers with the same list until its cold segments change. */
 const setOf = (ordinals: readonly number[]): ReadonlySet<number> =>
   sets.get(ordinals) ?? sets.set(ordinals, new Set(ordinals)).get(ordinals)!
 
@@ -69,7 +78,7 @@ export class JournalReader {
   readonly #mesh: MeshHandle
   readonly #store: LogStore
   readonly #clock: Clock
-  readonly #indexes: Indexes
+  readonly #inventories: Inventories
   readonly #cache: BlockCache
   /** Running fetches of blocks, by peer, which can be this one, and journal. */
   readonly #fetches: Fetches<number, Uint8Array> = new Map()
@@ -84,7 +93,7 @@ export class JournalReader {
     mesh: MeshHandle
     store: LogStore
     clock: Clock
-    indexes: Indexes
+    inventories: Inventories
     cache: BlockCache
     records: RecordCache
   }) {
@@ -92,7 +101,7 @@ export class JournalReader {
     this.#mesh = parts.mesh
     this.#store = parts.store
     this.#clock = parts.clock
-    this.#indexes = parts.indexes
+    this.#inventories = parts.inventories
     this.#cache = parts.cache
     this.#pace = new Pace(parts.clock, READS_PER_TURN, READS_PAUSE_MS)
   }
@@ -109,7 +118,7 @@ export class JournalReader {
     return length === 0 || (await this.#store.length(journal)) <= length / 2 ? 0 : this.#store.size(journal)
   }
 
-  // indexes.ts explains the next six. They throw SegmentUnreachable.
+  // inventories.ts explains the next six. They throw SegmentUnreachable.
 
   traces(extent: Extent, actor: ActorKey): Promise<Traced> {
     return this.fromCopy(
@@ -123,21 +132,23 @@ export class JournalReader {
     const isKept = this.#mesh.registry?.journals
       .get(extent.journal)
       ?.replicas.some(({ peer }) => peer === this.#mesh.self)
-    const own = async () => (extent.length > 0 || isKept ? this.#indexes.range(extent, range) : undefined)
-    return this.#fromIndex(RANGE, { ...extentOf(extent), ...range }, own)
+    const own = async () => (extent.length > 0 || isKept ? this.#inventories.range(extent, range) : undefined)
+    return this.#fromInventory(RANGE, { ...extentOf(extent), ...range }, own)
   }
 
   names(extent: Extent, range: NameRange): Promise<readonly NameContents[]> {
-    return this.#fromIndex(NAMES, { ...extentOf(extent), ...range }, () => this.#indexes.names(extent, range))
+    return this.#fromInventory(NAMES, { ...extentOf(extent), ...range }, () =>
+      this.#inventories.names(extent, range),
+    )
   }
 
   summary(extent: Extent): Promise<Summary> {
-    return this.#fromIndex(SUMMARY, extentOf(extent), () => this.#indexes.summary(extent))
+    return this.#fromInventory(SUMMARY, extentOf(extent), () => this.#inventories.summary(extent))
   }
 
   due(extent: Extent, after: Due, limit: number): Promise<readonly Due[]> {
-    return this.#fromIndex(DUE, { ...extentOf(extent), after, limit }, () =>
-      this.#indexes.due(extent, after, limit),
+    return this.#fromInventory(DUE, { ...extentOf(extent), after, limit }, () =>
+      this.#inventories.due(extent, after, limit),
     )
   }
 
@@ -145,7 +156,7 @@ export class JournalReader {
     const { journal, length } = extent
     return this.fromCopy(
       journal,
-      () => this.#indexes.places(extent, page),
+      () => this.#inventories.places(extent, page),
       async (peer) => {
         const found = await this.ask(peer, PLACES, { ...extentOf(extent), ...page })
         if (found.some(([, blocks]) => blocks.some((blockNumber) => blockNumber >= length)))
@@ -155,7 +166,7 @@ export class JournalReader {
     )
   }
 
-  #fromIndex<Body extends Extent, Answer>(
+  #fromInventory<Body extends Extent, Answer>(
     request: RequestType<Body, Answer>,
     body: Body,
     own: () => Promise<Answer | undefined>,
@@ -167,14 +178,14 @@ export class JournalReader {
     const isOwn = peer === this.#mesh.self
     const ask = async (actors: readonly ActorKey[]): Promise<ReadonlyMap<ActorKey, Traced | undefined>> => {
       const found = await (isOwn
-        ? this.#indexes.find(extent, actors)
+        ? this.#inventories.find(extent, actors)
         : this.ask(peer, TRACES, { ...extentOf(extent), actors }))
       if (found === undefined) return new Map(actors.map((each) => [each, undefined]))
       const orders = setOf(found.orders)
       return new Map(found.rows.map(([name, traces]) => [name, { orders, traces }]))
     }
     // In memory, a name near the end of the journal need not wait for one that is not in it.
-    if (isOwn && !this.#indexes.isOnDisk(extent.journal)) return (await ask([actor])).get(actor)
+    if (isOwn && !this.#inventories.isOnDisk(extent.journal)) return (await ask([actor])).get(actor)
     const make = () => new CombinedFetch(ask, ASK_ACTORS, isOwn ? atOnce : this.#moment)
     return (await fetchOf(this.#traces, `${peer} ${extent.journal} ${extent.length}`, make).get([actor]))[0]
   }
@@ -212,7 +223,7 @@ export class JournalReader {
         !(
           error instanceof DamagedCopyError ||
           error instanceof SegmentUnreachable ||
-          error instanceof IndexFailed
+          error instanceof InventoryFailed
         )
       )
         throw error

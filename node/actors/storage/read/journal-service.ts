@@ -3,27 +3,27 @@
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
 import type { LogKey } from '../../../../mesh/ids.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
-import type { Extent } from '../index/cold-segment-index.ts'
-import type { Indexes } from '../index/indexes.ts'
-import { BLOCKS, DUE, LENGTH, NAMES, PLACES, RANGE, SUMMARY, TRACES } from '../index/journal-requests.ts'
+import type { Extent } from '../inventory/cold-segment-inventory.ts'
+import type { Inventories } from '../inventory/inventories.ts'
+import { BLOCKS, DUE, LENGTH, NAMES, PLACES, RANGE, SUMMARY, TRACES } from '../inventory/journal-requests.ts'
 import { runsOf } from './runs.ts'
 
 /** Size of the proofs in one answer. A large restore needs many answers, and other frames can pass between them. */
 const ANSWER_BYTES = 4 * 1024 * 1024
 
-/** Names on one page of an index. */
+/** Names on one page of an inventory. */
 const MAX_LINES = 2000
 
 export interface RestoreSide {
   readonly store: LogStore
-  readonly indexes: Indexes
+  readonly inventories: Inventories
   /** The acknowledged length of a journal that this boot writes; undefined for any other journal. */
   readonly acknowledged: (journal: LogKey) => number | undefined
 }
 
 export function serveRestores(
   mesh: Pick<MeshHandle, 'answer'>,
-  { store, indexes, acknowledged }: RestoreSide,
+  { store, inventories, acknowledged }: RestoreSide,
 ): void {
   const held = async <Answer>(
     { journal, length }: Extent,
@@ -33,12 +33,12 @@ export function serveRestores(
   const limited = <Asked extends { readonly limit: number }>(asked: Asked): Asked =>
     asked.limit <= MAX_LINES ? asked : refuse(`answers with ${MAX_LINES} lines at most`)
 
-  mesh.answer(TRACES, (asked) => held(asked, indexes.find(asked, asked.actors)))
-  mesh.answer(RANGE, (asked) => held(asked, indexes.range(asked, limited(asked))))
-  mesh.answer(NAMES, (asked) => held(asked, indexes.names(asked, limited(asked))))
-  mesh.answer(SUMMARY, (asked) => held(asked, indexes.summary(asked, true)))
-  mesh.answer(DUE, (asked) => held(asked, indexes.due(asked, asked.after, limited(asked).limit)))
-  mesh.answer(PLACES, (asked) => held(asked, indexes.places(asked, limited(asked))))
+  mesh.answer(TRACES, (asked) => held(asked, inventories.find(asked, asked.actors)))
+  mesh.answer(RANGE, (asked) => held(asked, inventories.range(asked, limited(asked))))
+  mesh.answer(NAMES, (asked) => held(asked, inventories.names(asked, limited(asked))))
+  mesh.answer(SUMMARY, (asked) => held(asked, inventories.summary(asked, true)))
+  mesh.answer(DUE, (asked) => held(asked, inventories.due(asked, asked.after, limited(asked).limit)))
+  mesh.answer(PLACES, (asked) => held(asked, inventories.places(asked, limited(asked))))
   mesh.answer(LENGTH, (journal) => acknowledged(journal) ?? refuse('does not write it'))
   mesh.answer(BLOCKS, async ({ journal, indexes: wanted }) => {
     const proofs: Uint8Array[] = []

@@ -1,5 +1,5 @@
 // A passivated actor, or a tombstone. Only a few numbers stay in memory: the place of its snapshot and deltas. Once
-// the journals with this boot's part of them are in the index on disk, these numbers go too.
+// the journals with this boot's part of them are in the inventory on disk, these numbers go too.
 //
 // - [sleeper-keeps-answers] Those records also have the table of calls, and the answers that no other record has, until their
 //   callers have received them [cache-unwritten-answers].

@@ -11,7 +11,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { encode } from '../../../../checkpoint/records/codec.ts'
-import { headerOf } from '../../../../checkpoint/records/journal-index.ts'
+import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
 import { kept } from '../../../../checkpoint/records/kept.ts'
 import type { Link } from '../../../../checkpoint/records/links.ts'
 import { blockOf, encodeBlock, type RecordPart } from '../../../../checkpoint/records/records.ts'

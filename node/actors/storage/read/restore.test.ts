@@ -1,11 +1,11 @@
-// One actor's log with its index and its restore, while journals are rolled and dropped, and owners are lost.
+// One actor's log with its inventory and its restore, while journals are rolled and dropped, and owners are lost.
 
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ActorLog, type ActorLogOptions } from '../../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../../checkpoint/records/codec.ts'
-import { JournalIndex } from '../../../../checkpoint/records/journal-index.ts'
+import { JournalInventory } from '../../../../checkpoint/records/journal-inventory.ts'
 import type { Link } from '../../../../checkpoint/records/links.ts'
 import { KEYS, PIECES } from '../../../../checkpoint/records/patches.ts'
 import { cut, encodeBlock } from '../../../../checkpoint/records/records.ts'
@@ -49,9 +49,9 @@ class Stage {
           length: () => length,
           read: (_: LogKey, from: number, to: number) => blocks.slice(from, to),
         }
-        const index = new JournalIndex(journal, store as unknown as LogStore, () => undefined)
-        await index.read(length, identity.actor)
-        const traces = index.traces(identity.actor, length).map((trace) => ({ ...trace, order }))
+        const inventory = new JournalInventory(journal, store as unknown as LogStore, () => undefined)
+        await inventory.read(length, identity.actor)
+        const traces = inventory.traces(identity.actor, length).map((trace) => ({ ...trace, order }))
         return { orders: new Set([order]), traces }
       },
     },

@@ -6,7 +6,7 @@
 //   the actor has its newest complete state. Otherwise it is unreadable, and never silently older.
 
 import type { Slicing } from '../../../../checkpoint/records/actor-log.ts'
-import type { Trace } from '../../../../checkpoint/records/journal-index.ts'
+import type { Trace } from '../../../../checkpoint/records/journal-inventory.ts'
 import type { Keyring } from '../../../../checkpoint/records/keyring.ts'
 import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
 import type { ActorIdentity } from '../../../../checkpoint/records/records.ts'
@@ -16,7 +16,7 @@ import { inSlices } from '../../../../checkpoint/records/slices.ts'
 import type { ActorKey } from '../../../../mesh/ids.ts'
 import { sameClass } from '../../../../mesh/registry/class.ts'
 import type { RegistryState, Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
-import type { PlacedTrace } from '../index/cold-segment-index.ts'
+import type { PlacedTrace } from '../inventory/cold-segment-inventory.ts'
 import type { JournalReader, Traced } from './journal-reader.ts'
 
 /** Deltas are restated in one step, which takes some tens of milliseconds for this much. A snapshot is made in slices. */

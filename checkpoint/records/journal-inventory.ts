@@ -1,6 +1,6 @@
-// The index of a recent journal, in memory: where the records of each name are. Most of a journal is history, so the
-// index begins at its end, and reads back only as far as a request needs. It reads each block's header once. Journals
-// that stay get an index on disk instead (cold-segment-index.ts).
+// The inventory of a recent journal, in memory: where the records of each name are. Most of a journal is history, so the
+// inventory begins at its end, and reads back only as far as a request needs. It reads each block's header once. Journals
+// that stay get an inventory on disk instead (cold-segment-inventory.ts).
 //
 // A request names the journal's committed length. An answer never contains anything at or beyond it [read-only-committed].
 
@@ -27,10 +27,10 @@ const BACK_LEAST = 16
 const BACK_MOST = 128
 /** A step through large blocks has about this size, so that it does not go far beyond a large state. */
 const STEP_BYTES = 4 * 1024 * 1024
-/** Reading a block from the store costs as much as indexing this many records. */
+/** Reading a block from the store costs as much as inventorying this many records. */
 const BLOCK_RECORDS = 4
 
-/** A journal's index entry for one incarnation and epoch of an actor, built from block headers alone. */
+/** A journal's inventory entry for one incarnation and epoch of an actor, built from block headers alone. */
 export interface Trace extends Omit<Tags, 'tally' | 'changedAt'> {
   readonly incarnation: number
   readonly epoch: number
@@ -78,7 +78,7 @@ export function livesIn(blocks: readonly Uint8Array[]): readonly RecordedLife[] 
   return [...lives.values()]
 }
 
-export class JournalIndex {
+export class JournalInventory {
   readonly #journal: LogKey
   readonly #store: LogStore
   readonly #throttle: Throttle
@@ -275,6 +275,6 @@ const isSameLife = (a: Mark, b: Mark): boolean => a.epoch === b.epoch && a.incar
 const isContinued = ({ actor }: BlockEntry, next: BlockEntry | undefined): boolean =>
   next?.actor === actor && next.kind === 'delta' && next.parts === 1
 
-/** The index needs only the last of consecutive deltas in a block. */
+/** The inventory needs only the last of consecutive deltas in a block. */
 const isSuperseded = (entry: BlockEntry, next: BlockEntry | undefined): boolean =>
   entry.kind === 'delta' && !entry.tags?.tally && !entry.tags?.base && isContinued(entry, next)

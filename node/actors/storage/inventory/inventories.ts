@@ -1,16 +1,16 @@
-// Indexes the journals in this peer's store by actor. Recent journals have an index in memory. Cold segments get one on
+// Inventories the journals in this peer's store by actor. Recent journals have an inventory in memory. Cold segments get one on
 // disk, in the background, as soon as this store has all their blocks.
 //
 // Each answer is undefined if this store lacks blocks that it would depend on.
 //
-// - [replicas-index-ahead] A replica indexes the open journals of hosts with many actors while they grow. So it can take
-//   over their shards at once. Such journals become cold segments, and would be indexed then anyway. So it does
+// - [replicas-inventory-ahead] A replica inventories the open journals of hosts with many actors while they grow. So it can take
+//   over their shards at once. Such journals become cold segments, and would be inventoried then anyway. So it does
 //   in a mesh with so much data that its journals have grown.
-// - [awaited-index-does-not-rest] Indexing is background work, except while a call or an alarm may be waiting for it.
+// - [awaited-inventory-does-not-rest] Inventorying is background work, except while a call or an alarm may be waiting for it.
 //   Memory waits for it, too, if a cold segment has very many names: they leave memory only when they are on disk.
 
 import type { NameBlocks } from '../../../../checkpoint/archive/stored-log.ts'
-import { JournalIndex, type KeepBlock } from '../../../../checkpoint/records/journal-index.ts'
+import { JournalInventory, type KeepBlock } from '../../../../checkpoint/records/journal-inventory.ts'
 import { UnreadableBlock } from '../../../../checkpoint/records/records.ts'
 import type { Throttle } from '../../../../checkpoint/records/slices.ts'
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
@@ -23,7 +23,7 @@ import type { MeshHandle } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { Debounce, Signal } from '../../../ports/timing.ts'
 import {
-  ColdSegmentIndex,
+  ColdSegmentInventory,
   type Due,
   type Extent,
   type NameContents,
@@ -33,7 +33,7 @@ import {
   type Summary,
   startOf,
   timesOf,
-} from './cold-segment-index.ts'
+} from './cold-segment-inventory.ts'
 import type { Rows } from './journal-requests.ts'
 
 const AGAIN_MS = 5000
@@ -42,53 +42,53 @@ const AHEAD_EVERY_MS = 1000
 const MANY_ACTORS = 2000
 /** They take some megabytes at each replica, and twice as much at their host. */
 const MANY_NAMES = 30_000
-/** Awaited indexing still yields to the event loop after this many records, which take some milliseconds. */
+/** Awaited inventorying still yields to the event loop after this many records, which take some milliseconds. */
 const RECORDS_PER_SLICE = 2048
 
-export interface IndexesInit {
+export interface InventoriesInit {
   readonly mesh: MeshHandle
   readonly store: LogStore
   readonly table: SortedTable
   readonly clock: Clock
   readonly pause: () => Promise<void>
   readonly keep: KeepBlock
-  /** Another cold segment is in the index on disk. */
+  /** Another cold segment is in the inventory on disk. */
   readonly added: () => void
   readonly failed: (error: unknown) => void
 }
 
-/** The index on disk has failed, and is made again. */
-export class IndexFailed extends Error {}
+/** The inventory on disk has failed, and is made again. */
+export class InventoryFailed extends Error {}
 
-export class Indexes {
-  readonly #init: IndexesInit
-  readonly #disk: ColdSegmentIndex
-  readonly #recent = new Map<LogKey, JournalIndex>()
+export class Inventories {
+  readonly #init: InventoriesInit
+  readonly #disk: ColdSegmentInventory
+  readonly #recent = new Map<LogKey, JournalInventory>()
   /** The cold segments that are complete on disk. A new object after each change, so that a reader can tell. */
   #onDisk: ReadonlyMap<LogKey, Extent> = new Map()
   #ordinals: { readonly of: object; readonly all: readonly number[] } | undefined
   #isLoaded = false
-  /** The last revision of the journals with which the index on disk agreed. */
+  /** The last revision of the journals with which the inventory on disk agreed. */
   #followed: object | undefined
   readonly #adding = new Map<LogKey, Promise<boolean>>()
-  /** Serialises changes of the index on disk. */
+  /** Serialises changes of the inventory on disk. */
   #turn: Promise<unknown> = Promise.resolve()
   readonly #again: Debounce
   readonly #ahead: Debounce
   #isReadingAhead = false
   /** The last list of due times that was made of each recent journal. */
-  readonly #dueLists = new WeakMap<JournalIndex, { length: number; lines: Promise<readonly Due[]> }>()
-  /** The number of requests that wait for indexing [awaited-index-does-not-rest]. */
+  readonly #dueLists = new WeakMap<JournalInventory, { length: number; lines: Promise<readonly Due[]> }>()
+  /** The number of requests that wait for inventorying [awaited-inventory-does-not-rest]. */
   #awaited = 0
-  /** The index that is on its way to the disk. */
-  #writing: JournalIndex | undefined
+  /** The inventory that is on its way to the disk. */
+  #writing: JournalInventory | undefined
   readonly #hurry: Signal
   #recordsInSlice = 0
   #stopped = false
 
-  constructor(init: IndexesInit) {
+  constructor(init: InventoriesInit) {
     this.#init = init
-    this.#disk = new ColdSegmentIndex(init.table, this.#throttle)
+    this.#disk = new ColdSegmentInventory(init.table, this.#throttle)
     this.#hurry = new Signal(init.clock)
     this.#ahead = new Debounce(init.clock, AHEAD_EVERY_MS, () => void this.#readAhead())
     this.#again = new Debounce(init.clock, AGAIN_MS, () => {
@@ -121,7 +121,7 @@ export class Indexes {
     }
   }
 
-  /** [replicas-index-ahead] */
+  /** [replicas-inventory-ahead] */
   async #readAhead(): Promise<void> {
     const { mesh, store } = this.#init
     const actors = new Map<BootId | null, number>()
@@ -142,7 +142,7 @@ export class Indexes {
     if (wanted.length > 0 && !this.#stopped) this.#ahead.ask()
   }
 
-  /** Indexes all that this store has of a recent journal, because its actors may come here at any moment. */
+  /** Inventories all that this store has of a recent journal, because its actors may come here at any moment. */
   async prepare(journal: LogKey): Promise<void> {
     await this.#awaiting(this.#recentOf(journal).read(await this.#init.store.length(journal)))
   }
@@ -159,14 +159,14 @@ export class Indexes {
     return pause()
   }
 
-  /** [awaited-index-does-not-rest] */
+  /** [awaited-inventory-does-not-rest] */
   #awaiting<Result>(work: Promise<Result>): Promise<Result> {
     this.#awaited++
     this.#hurry.raise()
     return work.finally(() => this.#awaited--)
   }
 
-  /** Resolves when the files of the index have nothing of retired journals. */
+  /** Resolves when the files of the inventory have nothing of retired journals. */
   async purge(): Promise<void> {
     await this.#inTurn(() => this.#load())
     await this.#inTurn(() => this.#guarded(this.#init.table.purge()))
@@ -198,7 +198,7 @@ export class Indexes {
     return this.#answer(
       extent,
       (disk, orders) => disk.find(actors).then((rows) => ({ orders, rows })),
-      (index) => rowsOf(index, extent, actors),
+      (inventory) => rowsOf(inventory, extent, actors),
       actors,
     )
   }
@@ -213,7 +213,7 @@ export class Indexes {
     return this.#answer(
       extent,
       (disk, orders) => disk.range(range).then((rows) => ({ orders, rows })),
-      (index) => rowsOf(index, extent, namesOf(index, range)),
+      (inventory) => rowsOf(inventory, extent, namesOf(inventory, range)),
     )
   }
 
@@ -222,7 +222,8 @@ export class Indexes {
     return this.#answer(
       extent,
       (disk) => disk.namesIn(extent.order, range),
-      (index) => namesOf(index, range).map((actor) => [actor, index.contents(actor, extent.length)] as const),
+      (inventory) =>
+        namesOf(inventory, range).map((actor) => [actor, inventory.contents(actor, extent.length)] as const),
     )
   }
 
@@ -236,10 +237,10 @@ export class Indexes {
         (await disk.places(order, page)).map(
           ([actor, blocks]) => [actor, blocks.filter((at) => at < length)] as const,
         ),
-      (index) => {
-        const first = placeOf(index.names, page.from)
-        const names = index.names.slice(first, first + page.limit).filter((name) => name < page.to)
-        return names.map((actor) => [actor, index.blocks(actor, length)] as const)
+      (inventory) => {
+        const first = placeOf(inventory.names, page.from)
+        const names = inventory.names.slice(first, first + page.limit).filter((name) => name < page.to)
+        return names.map((actor) => [actor, inventory.blocks(actor, length)] as const)
       },
     )
   }
@@ -251,8 +252,8 @@ export class Indexes {
     return this.#answer(
       extent,
       (disk) => disk.summary(extent.order),
-      (index) => {
-        const summary = this.#summaryOf(index, extent.length)
+      (inventory) => {
+        const summary = this.#summaryOf(inventory, extent.length)
         return isUrgent ? this.#awaiting(summary) : summary
       },
     )
@@ -263,22 +264,22 @@ export class Indexes {
     return this.#answer(
       extent,
       (disk) => disk.due(extent.order, after, limit),
-      async (index) => {
+      async (inventory) => {
         const { length } = extent
-        if (this.#dueLists.get(index)?.length !== length)
-          this.#dueLists.set(index, { length, lines: this.#awaiting(this.#dueIn(index, length)) })
-        const lines = await this.#dueLists.get(index)!.lines
+        if (this.#dueLists.get(inventory)?.length !== length)
+          this.#dueLists.set(inventory, { length, lines: this.#awaiting(this.#dueIn(inventory, length)) })
+        const lines = await this.#dueLists.get(inventory)!.lines
         const first = lines.findIndex((line) => compareDue(line, after) > 0)
         return first < 0 ? [] : lines.slice(first, first + limit)
       },
     )
   }
 
-  async #dueIn(index: JournalIndex, length: number): Promise<readonly Due[]> {
+  async #dueIn(inventory: JournalInventory, length: number): Promise<readonly Due[]> {
     const lines: Due[] = []
-    for (const actor of index.mayBeDue()) {
+    for (const actor of inventory.mayBeDue()) {
       await this.#throttle(1)
-      for (const at of new Set(index.traces(actor, length).flatMap(timesOf))) lines.push([at, actor])
+      for (const at of new Set(inventory.traces(actor, length).flatMap(timesOf))) lines.push([at, actor])
     }
     return lines.sort(compareDue)
   }
@@ -286,32 +287,34 @@ export class Indexes {
   /** `actors`: only their newest traces are needed. */
   async #answer<Answer>(
     { journal, length }: Extent,
-    onDisk: (disk: ColdSegmentIndex, ordinals: readonly number[]) => Promise<Answer>,
-    inMemory: (index: JournalIndex) => Answer | Promise<Answer>,
+    onDisk: (disk: ColdSegmentInventory, ordinals: readonly number[]) => Promise<Answer>,
+    inMemory: (inventory: JournalInventory) => Answer | Promise<Answer>,
     actors: readonly (ActorKey | undefined)[] = [undefined],
   ): Promise<Answer | undefined> {
     if (this.#onDisk.has(journal)) return this.#read(journal, onDisk)
     // There may be more cold segments than fit into memory.
     if (!this.#recent.has(journal) && this.#coldExtent(journal) !== undefined)
       return (await this.#awaiting(this.#add(journal))) ? this.#read(journal, onDisk) : undefined
-    const index = this.#recentOf(journal)
+    const inventory = this.#recentOf(journal)
     for (const actor of actors)
-      if (!index.knows(length, actor) && !(await this.#awaiting(index.read(length, actor)))) return undefined
-    return inMemory(index)
+      if (!inventory.knows(length, actor) && !(await this.#awaiting(inventory.read(length, actor))))
+        return undefined
+    return inMemory(inventory)
   }
 
-  #recentOf(journal: LogKey): JournalIndex {
+  #recentOf(journal: LogKey): JournalInventory {
     const { mesh, store, keep } = this.#init
     const witness = (stamp: number): void => mesh.stamps.witness(stamp) // [stamps-follow-causes]
-    const index = this.#recent.get(journal) ?? new JournalIndex(journal, store, this.#throttle, keep, witness)
-    this.#recent.set(journal, index)
-    return index
+    const inventory =
+      this.#recent.get(journal) ?? new JournalInventory(journal, store, this.#throttle, keep, witness)
+    this.#recent.set(journal, inventory)
+    return inventory
   }
 
-  /** Only cold segments that were complete all the while count [only-complete-index]. */
+  /** Only cold segments that were complete all the while count [only-complete-inventory]. */
   async #read<Answer>(
     journal: LogKey,
-    read: (disk: ColdSegmentIndex, ordinals: readonly number[]) => Promise<Answer>,
+    read: (disk: ColdSegmentInventory, ordinals: readonly number[]) => Promise<Answer>,
   ): Promise<Answer | undefined> {
     for (let before = this.#onDisk; before.has(journal); before = this.#onDisk) {
       if (this.#ordinals?.of !== before)
@@ -335,7 +338,7 @@ export class Indexes {
     const extent = this.#coldExtent(journal)
     if (extent === undefined) return false
     if (!this.#isLoaded) await this.#inTurn(() => this.#load())
-    if (this.#onDisk.has(journal)) return true // So a start opens no log that is indexed.
+    if (this.#onDisk.has(journal)) return true // So a start opens no log that is inventoried.
     if ((await this.#init.store.length(journal)) < extent.length) return false
     const { registry, background } = this.#init.mesh
     const bytes = registry?.journals.get(journal)?.coldSegment?.bytes ?? 0
@@ -351,11 +354,11 @@ export class Indexes {
   async #write(extent: Extent): Promise<void> {
     const { journal, length } = extent
     if (!this.#isWanted(extent) || this.#stopped) return
-    const index = this.#recentOf(journal)
-    this.#writing = index
+    const inventory = this.#recentOf(journal)
+    this.#writing = inventory
     try {
-      if (!(await index.read(length))) return
-      await this.#guarded(this.#disk.add(extent, index, await this.#summaryOf(index, length)))
+      if (!(await inventory.read(length))) return
+      await this.#guarded(this.#disk.add(extent, inventory, await this.#summaryOf(inventory, length)))
     } finally {
       this.#writing = undefined
     }
@@ -375,7 +378,7 @@ export class Indexes {
 
   #remove(extent: Extent): void {
     this.#onDisk = new Map([...this.#onDisk].filter(([journal]) => journal !== extent.journal))
-    this.#inTurn(() => this.#guarded(this.#disk.remove(extent))).catch(() => {}) // a failure discards the whole index
+    this.#inTurn(() => this.#guarded(this.#disk.remove(extent))).catch(() => {}) // a failure discards the whole inventory
   }
 
   async #guarded<Result>(work: Promise<Result>): Promise<Result> {
@@ -383,7 +386,7 @@ export class Indexes {
       return await work
     } catch (cause) {
       if (!this.#stopped) this.#discard(cause)
-      throw new IndexFailed('its index of sleeping actors has failed, and is being made again', { cause })
+      throw new InventoryFailed('its index of sleeping actors has failed, and is being made again', { cause })
     }
   }
 
@@ -416,14 +419,14 @@ export class Indexes {
     return { journal, order: entry.order, length: entry.status.length }
   }
 
-  async #summaryOf(index: JournalIndex, length: number): Promise<Summary> {
+  async #summaryOf(inventory: JournalInventory, length: number): Promise<Summary> {
     const { shards } = this.#init.mesh.registry!
     const found = new Map<ActorKey, Map<number, Tally>>()
-    for (const actor of index.actors()) {
+    for (const actor of inventory.actors()) {
       await this.#throttle(1)
       const shard = shards.keyOf(actor)
       const newest = found.get(shard) ?? found.set(shard, new Map()).get(shard)!
-      for (const [epoch, created, deleted] of index.tallies(actor, length)) {
+      for (const [epoch, created, deleted] of inventory.tallies(actor, length)) {
         const before = newest.get(epoch) ?? [epoch, 0, 0]
         newest.set(epoch, [epoch, Math.max(created, before[1]), Math.max(deleted, before[2])])
       }
@@ -434,15 +437,15 @@ export class Indexes {
 
 const compareDue = (a: Due, b: Due): number => a[0] - b[0] || compareIds(a[1], b[1])
 
-function rowsOf(index: JournalIndex, { order, length }: Extent, actors: readonly ActorKey[]): Rows {
+function rowsOf(inventory: JournalInventory, { order, length }: Extent, actors: readonly ActorKey[]): Rows {
   const rowOf = (actor: ActorKey): NameRow => [
     actor,
-    index.traces(actor, length).map((trace) => ({ ...trace, order })),
+    inventory.traces(actor, length).map((trace) => ({ ...trace, order })),
   ]
   return { orders: [order], rows: actors.map(rowOf) }
 }
 
-function namesOf({ names }: JournalIndex, range: NameRange): readonly ActorKey[] {
+function namesOf({ names }: JournalInventory, range: NameRange): readonly ActorKey[] {
   const first = placeOf(names, startOf(range))
   return names.slice(first, first + range.limit).filter((name) => name.startsWith(range.prefix))
 }

@@ -1,4 +1,4 @@
-// The index of cold segments on disk (cold-segment-index.ts), as a peer keeps it.
+// The inventory of cold segments on disk (cold-segment-inventory.ts), as a peer keeps it.
 
 import { expect, test, vi } from 'vitest'
 import { cut, encodeBlock, NEVER } from '../../../../checkpoint/records/records.ts'
@@ -13,8 +13,8 @@ import { defaultMeshSettings } from '../../../../mesh/settings.ts'
 import { TestClock } from '../../../../testnet/in-process/test-support/clocks.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
 import type { Background } from '../../../scheduling/background.ts'
-import type { Extent } from './cold-segment-index.ts'
-import { Indexes, IndexFailed } from './indexes.ts'
+import type { Extent } from './cold-segment-inventory.ts'
+import { Inventories, InventoryFailed } from './inventories.ts'
 
 const key = (name: string) => actorKey('T', name)
 const nothing = async (): Promise<void> => {}
@@ -69,7 +69,7 @@ async function stage() {
   }
   /** Without an argument, the peer starts anew. */
   const follow = async (
-    indexes = new Indexes({
+    inventories = new Inventories({
       mesh,
       store,
       table,
@@ -80,9 +80,9 @@ async function stage() {
       added: nothing,
     }),
   ) => {
-    indexes.registryChanged()
+    inventories.registryChanged()
     await clock.run(1)
-    return indexes
+    return inventories
   }
   const rows = async () => (await table.range('a', 'z', Number.POSITIVE_INFINITY)).join('\n')
   return { background, shards, store, table, clock, failed, journals, coldSegment, write, follow, rows }
@@ -92,13 +92,13 @@ test('the disk answers as memory did, and after a restart without reading the jo
   const { store, coldSegment, write, follow } = await stage()
   const extent = await write(1, { a: 50, b: 40, b1: NEVER, b2: 1000 }, { a: 1000, c: undefined })
   const range = { prefix: 'T/b', after: 'T/b', limit: 3 }
-  const answers = (indexes: Indexes) =>
+  const answers = (inventories: Inventories) =>
     Promise.all([
-      indexes.names(extent, range),
-      indexes.summary(extent),
-      indexes.find(extent, ['a', 'c', 'nobody'].map(key)),
-      indexes.range(extent, range),
-      indexes.due(extent, [1, key('c')], 2),
+      inventories.names(extent, range),
+      inventories.summary(extent),
+      inventories.find(extent, ['a', 'c', 'nobody'].map(key)),
+      inventories.range(extent, range),
+      inventories.due(extent, [1, key('c')], 2),
     ])
   const before = await answers(await follow())
   expect(before.slice(0, 2)).toEqual([
@@ -108,24 +108,26 @@ test('the disk answers as memory did, and after a restart without reading the jo
   coldSegment(extent)
   await follow()
   const read = vi.spyOn(store, 'read')
-  const indexes = await follow()
-  expect(await answers(indexes)).toEqual(before)
-  expect(await indexes.due(extent, [0, key('')], 3)).toEqual([
+  const inventories = await follow()
+  expect(await answers(inventories)).toEqual(before)
+  expect(await inventories.due(extent, [0, key('')], 3)).toEqual([
     [1, 'T/c'],
     [40, 'T/b'],
     [1000, 'T/a'],
   ])
-  expect(await indexes.due(extent, [1000, key('a')], 3)).toEqual([[1000, 'T/b2']])
-  expect(await indexes.places(extent, { from: key('b'), to: key('b1'), limit: 9 })).toEqual([['T/b', [0]]])
+  expect(await inventories.due(extent, [1000, key('a')], 3)).toEqual([[1000, 'T/b2']])
+  expect(await inventories.places(extent, { from: key('b'), to: key('b1'), limit: 9 })).toEqual([
+    ['T/b', [0]],
+  ])
   expect(read).not.toHaveBeenCalled()
 })
 
 test.each([0, 1, 2, 3, 4, 5, 6, 7])(
-  '[only-complete-index]: a crash after %d writes of adding and removing a cold segment leaves no trace',
+  '[only-complete-inventory]: a crash after %d writes of adding and removing a cold segment leaves no trace',
   async (writes) => {
     const { table, journals, coldSegment, write, follow, rows } = await stage()
     coldSegment(await write(1, { 7: 7 }))
-    const indexes = await follow()
+    const inventories = await follow()
     const before = await rows()
     let left = writes
     const spy = vi
@@ -134,10 +136,10 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7])(
         left-- > 0 ? MemoryTable.prototype.write.call(table, changes) : new Promise(() => {}),
       )
     const extent = coldSegment(await write(2, CROWD))
-    await follow(indexes)
-    expect(indexes.isOnDisk(extent.journal)).toBe(writes >= 4)
+    await follow(inventories)
+    expect(inventories.isOnDisk(extent.journal)).toBe(writes >= 4)
     journals.delete(extent.journal)
-    await follow(indexes)
+    await follow(inventories)
     spy.mockRestore()
 
     coldSegment(extent)
@@ -152,63 +154,63 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7])(
   },
 )
 
-test('a failed index says so, and is made again without being asked', async () => {
+test('a failed inventory says so, and is made again without being asked', async () => {
   const { table, clock, failed, coldSegment, write, follow, rows } = await stage()
   const extent = coldSegment(await write(1, { a: 5 }))
-  const indexes = await follow()
+  const inventories = await follow()
   const before = await rows()
   await table.write([['nT/a', Uint8Array.of(0xff)]])
-  await expect(indexes.find(extent, [key('a')])).rejects.toThrow(IndexFailed)
-  expect(indexes.isOnDisk(extent.journal)).toBe(false)
+  await expect(inventories.find(extent, [key('a')])).rejects.toThrow(InventoryFailed)
+  expect(inventories.isOnDisk(extent.journal)).toBe(false)
   vi.spyOn(table, 'write').mockRejectedValueOnce(new Error('the disk is full'))
   await clock.run(11_000)
-  expect([indexes.isOnDisk(extent.journal), await rows()]).toEqual([true, before])
+  expect([inventories.isOnDisk(extent.journal), await rows()]).toEqual([true, before])
   expect(failed).toHaveBeenCalledTimes(2)
 })
 
-test('[read-only-committed]: a cold segment is indexed up to its present length, and not from a shorter copy', async () => {
+test('[read-only-committed]: a cold segment is inventoried up to its present length, and not from a shorter copy', async () => {
   const { coldSegment, write, follow } = await stage()
   const extent = await write(1, { a: 5 }, { a: 6 })
-  const indexes = await follow()
+  const inventories = await follow()
   for (const [length, wakeAt] of [
     [3, undefined],
     [2, 6],
     [1, 5],
   ] as const) {
     const now = coldSegment({ ...extent, length })
-    await follow(indexes)
-    const found = await indexes.find(now, [key('a')])
+    await follow(inventories)
+    const found = await inventories.find(now, [key('a')])
     expect(found?.rows[0]?.[1].map((trace) => trace.wakeAt)).toEqual(wakeAt && [wakeAt])
   }
 })
 
-test('[awaited-index-does-not-rest]: a lookup is answered although the background never gets its turn', async () => {
+test('[awaited-inventory-does-not-rest]: a lookup is answered although the background never gets its turn', async () => {
   const { background, coldSegment, write, follow } = await stage()
   background.spend.mockReturnValue(new Promise(() => {}))
   const extents = [coldSegment(await write(1, { a: 1 })), coldSegment(await write(2, { b: 1 }))]
-  const indexes = await follow()
-  expect(extents.filter(({ journal }) => indexes.isOnDisk(journal))).toEqual([])
+  const inventories = await follow()
+  expect(extents.filter(({ journal }) => inventories.isOnDisk(journal))).toEqual([])
   const found = await Promise.race([
-    indexes.find(extents[1]!, [key('b')]),
-    follow(indexes).then(() => undefined),
+    inventories.find(extents[1]!, [key('b')]),
+    follow(inventories).then(() => undefined),
   ])
   expect(found?.rows).toMatchObject([['T/b', [{ order: 2 }]]])
 })
 
-test('[awaited-index-does-not-rest]: so are the due times of a recent journal, and the summary for another peer', async () => {
+test('[awaited-inventory-does-not-rest]: so are the due times of a recent journal, and the summary for another peer', async () => {
   const { background, write, follow } = await stage()
   background.spend.mockReturnValue(new Promise(() => {}))
   const extent = await write(1, { a: 7 })
-  const indexes = await follow()
-  expect(await indexes.due(extent, [0, key('')], 1)).toEqual([[7, 'T/a']])
-  expect(await indexes.summary(extent, true)).toHaveLength(1)
+  const inventories = await follow()
+  expect(await inventories.due(extent, [0, key('')], 1)).toEqual([[7, 'T/a']])
+  expect(await inventories.summary(extent, true)).toHaveLength(1)
 })
 
 test.each([
   [10, true],
   [5000, false],
 ])(
-  '[replicas-index-ahead]: with %i actors at the writer, a lookup reads the journal: %s',
+  '[replicas-inventory-ahead]: with %i actors at the writer, a lookup reads the journal: %s',
   async (count, reads) => {
     const { store, clock, shards, journals, write, follow } = await stage()
     const extent = await write(1, { a: 1 })
@@ -216,12 +218,12 @@ test.each([
     journals.set(journal, { key: journal, boot: 'b/1', status: { kind: 'open' }, replicas: [{ peer: 'a' }] })
     const owned = Array.from({ length: count }, (_, n) => ({ key: `U/${n}`, owner: 'b/1' }) as ShardEntry)
     vi.spyOn(shards, 'values').mockImplementation(() => owned.values())
-    const indexes = await follow()
+    const inventories = await follow()
     await clock.run(1500)
     await store.append(journal, blockOf({ b: 1 }))
     await clock.run(1500)
     const read = vi.spyOn(store, 'read')
-    const found = await indexes.find({ ...extent, length: 2 }, [key('a'), key('b')])
+    const found = await inventories.find({ ...extent, length: 2 }, [key('a'), key('b')])
     expect(found?.rows.map(([, [trace]]) => trace?.blocks)).toEqual([[0], [1]])
     expect(read.mock.calls.length > 0).toBe(reads)
   },

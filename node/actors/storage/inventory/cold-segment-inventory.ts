@@ -1,5 +1,5 @@
-// The index of the cold segments in this store, on disk: their actors by name, and by the time when they are due. It is
-// made from the logs and from nothing else, so a damaged index is deleted and made again. A cold segment is identified by
+// The inventory of the cold segments in this store, on disk: their actors by name, and by the time when they are due. It is
+// made from the logs and from nothing else, so a damaged inventory is deleted and made again. A cold segment is identified by
 // its ordinal.
 //
 //     n <name>                     its traces in all cold segments, so one read finds an actor among any number of them
@@ -8,20 +8,20 @@
 //     a <ordinal>                  the cold segment's key and length, and whether its rows are complete
 //     s <ordinal>                  its summary
 //
-// - [only-complete-index] The rows of a cold segment count only while they are complete. Its `a` row is written before
+// - [only-complete-inventory] The rows of a cold segment count only while they are complete. Its `a` row is written before
 //   the first of them, and deleted after the last, so the remains of a crash are found.
 
 import type { NameBlocks, NameSpan } from '../../../../checkpoint/archive/stored-log.ts'
 import type { ActorKey, LogKey, Tally } from '../../../../checkpoint/mesh-types.ts'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
-import type { Contents, JournalIndex, Trace } from '../../../../checkpoint/records/journal-index.ts'
+import type { Contents, JournalInventory, Trace } from '../../../../checkpoint/records/journal-inventory.ts'
 import { type Absence, type Base, NEVER } from '../../../../checkpoint/records/records.ts'
 import type { Throttle } from '../../../../checkpoint/records/slices.ts'
 import type { Change, SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
 
 /** Names in one write. Preparing it takes some milliseconds. */
 const NAMES_PER_WRITE = 256
-/** Changing the rows of a name costs as much as indexing this many records in memory. */
+/** Changing the rows of a name costs as much as inventorying this many records in memory. */
 const NAME_RECORDS = 8
 /** Enough for every safe integer. */
 const DIGITS = 11
@@ -97,7 +97,7 @@ const within = (family: 'j' | 't', ordinal: number): string => `${family}${ordin
 /** The lowest text that the range includes. */
 export const startOf = ({ prefix, after }: NameRange): string => (after < prefix ? prefix : `${after}\0`)
 
-export class ColdSegmentIndex {
+export class ColdSegmentInventory {
   readonly #table: SortedTable
   readonly #throttle: Throttle
 
@@ -112,20 +112,20 @@ export class ColdSegmentIndex {
     return rows.map(([, value]) => decode(value) as Extent & { isComplete: boolean })
   }
 
-  /** `index` has read all of the cold segment. Only one cold segment may be added or removed at a time. */
-  async add(extent: Extent, index: JournalIndex, summary: Summary): Promise<void> {
+  /** `inventory` has read all of the cold segment. Only one cold segment may be added or removed at a time. */
+  async add(extent: Extent, inventory: JournalInventory, summary: Summary): Promise<void> {
     const { order, length } = extent
-    const names = [...index.actors()]
-    await this.#table.write([lineOf(extent, false)]) // [only-complete-index]
+    const names = [...inventory.actors()]
+    await this.#table.write([lineOf(extent, false)]) // [only-complete-inventory]
     for (let from = 0; from < names.length; from += NAMES_PER_WRITE) {
       const changes: Change[] = []
       for (const [actor, others] of await this.find(names.slice(from, from + NAMES_PER_WRITE))) {
         await this.#throttle(NAME_RECORDS)
-        const traces = index.traces(actor, length)
+        const traces = inventory.traces(actor, length)
         changes.push(rowOf(actor, [...others, ...traces.map((trace) => ({ ...trace, order }))]))
         changes.push([
           within('j', order) + actor,
-          encode([index.blocks(actor, length), index.contents(actor, length)] satisfies NameLine),
+          encode([inventory.blocks(actor, length), inventory.contents(actor, length)] satisfies NameLine),
         ])
         for (const at of traces.flatMap(timesOf))
           changes.push([within('t', order) + digits(at) + actor, PRESENT])
@@ -137,7 +137,7 @@ export class ColdSegmentIndex {
 
   async remove(extent: Extent): Promise<void> {
     const { order } = extent
-    await this.#table.write([lineOf(extent, false)]) // [only-complete-index]
+    await this.#table.write([lineOf(extent, false)]) // [only-complete-inventory]
     for (let after = ''; ; ) {
       const page = await this.namesIn(order, { prefix: '', after, limit: NAMES_PER_WRITE })
       const names = page.map(([name]) => name)

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest'
 import { actorKey } from '../../mesh/ids.ts'
 import { MemoryDisk } from '../store/memory-disk.ts'
 import { openMemoryStore } from '../store/memory-store.ts'
-import { JournalIndex } from './journal-index.ts'
+import { JournalInventory } from './journal-inventory.ts'
 import { cut, encodeBlock, type RecordPart } from './records.ts'
 
 const lifeOf = (name: number) => ({ actor: actorKey('T', `${name}`), incarnation: 1, epoch: name })
@@ -15,17 +15,17 @@ const partsOf = ([name, parts]: readonly [number, number], sequence: number): re
     1,
   )
 
-async function indexOf(blocks: readonly (readonly RecordPart[])[]) {
+async function inventoryOf(blocks: readonly (readonly RecordPart[])[]) {
   const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '00' })
   const journal = await store.createLog()
   for (const parts of blocks) await store.append(journal, encodeBlock(parts))
-  const index = new JournalIndex(journal, store, async () => {})
+  const inventory = new JournalInventory(journal, store, async () => {})
   const find = async (name: number, length: number): Promise<readonly number[]> => {
     const { actor } = lifeOf(name)
-    await index.read(length, actor)
-    return index.traces(actor, length)[0]?.blocks ?? []
+    await inventory.read(length, actor)
+    return inventory.traces(actor, length)[0]?.blocks ?? []
   }
-  return { store, index, find }
+  return { store, inventory, find }
 }
 
 /** The answer of somebody who reads everything. */
@@ -41,7 +41,7 @@ function needed(blocks: readonly (readonly RecordPart[])[], name: number): reado
   return [...new Set(since.map(({ at }) => at))]
 }
 
-test('[read-only-committed]: wherever an index begins, and in whatever order it is asked, it finds the blocks of a state', async () => {
+test('[read-only-committed]: wherever an inventory begins, and in whatever order it is asked, it finds the blocks of a state', async () => {
   const name = fc.oneof({ weight: 20, arbitrary: fc.nat(1) }, fc.nat(3))
   const records = fc.array(fc.tuple(name, fc.constantFrom(0, 0, 0, 0, 0, 0, 1, 2, 40)), {
     maxLength: 80,
@@ -52,7 +52,7 @@ test('[read-only-committed]: wherever an index begins, and in whatever order it 
     fc.asyncProperty(records, fc.integer({ min: 1, max: 3 }), requests, async (written, perBlock, asked) => {
       const parts = written.flatMap(partsOf)
       const blocks = [...Map.groupBy(parts, (_, n) => Math.floor(n / perBlock)).values()]
-      const { find } = await indexOf(blocks)
+      const { find } = await inventoryOf(blocks)
       await Promise.all(
         asked.map(async ([name, at]) => {
           const length = at % (blocks.length + 1)
@@ -64,7 +64,7 @@ test('[read-only-committed]: wherever an index begins, and in whatever order it 
 })
 
 test('the history before the snapshots that somebody needs is not read', async () => {
-  const { store, find } = await indexOf(
+  const { store, find } = await inventoryOf(
     Array.from({ length: 1000 }, (_, n) => partsOf([0, n % 20 ? 0 : 1], n)),
   )
   const read = vi.spyOn(store, 'read')
@@ -81,9 +81,9 @@ test('each life of a name has a trace of its own, and one that was cut off in it
     [2, 0],
     [3, 2],
   ] as const
-  const { index } = await indexOf(records.flatMap(partsOf).map((part) => [{ ...part, actor }]))
-  await index.read(7)
-  expect(index.traces(actor, 6)).toMatchObject([
+  const { inventory } = await inventoryOf(records.flatMap(partsOf).map((part) => [{ ...part, actor }]))
+  await inventory.read(7)
+  expect(inventory.traces(actor, 6)).toMatchObject([
     { epoch: 2, sequence: 3, blocks: [2, 3, 4] },
     { epoch: 1, sequence: 1, blocks: [0, 1] },
   ])

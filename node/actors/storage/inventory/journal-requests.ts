@@ -24,7 +24,7 @@ import type {
   NameRow,
   PlacedTrace,
   Summary,
-} from './cold-segment-index.ts'
+} from './cold-segment-inventory.ts'
 
 /** The traces of some names in the journals with these ordinals. Traces in others do not count. */
 export interface Rows {
@@ -54,7 +54,7 @@ const rows = object<Rows>({ orders: list(count), rows: list(tuple<NameRow>(actor
 const inRange = object<Extent & NameRange>({ ...extent, prefix: name, after: name, limit: count })
 const due = tuple<Due>(count, actor)
 
-// The requests to a peer's indexes, which storage/index/indexes.ts explains. Callers may know which actors exist.
+// The requests to a peer's inventories, which storage/inventory/inventories.ts explains. Callers may know which actors exist.
 export const TRACES = requestType(
   'traces',
   object<Extent & { actors: readonly ActorKey[] }>({ ...extent, actors: list(actor) }),
