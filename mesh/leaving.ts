@@ -5,7 +5,7 @@
 // - [commit-before-departure] A peer departs only once the committed registry has its current boot as leaving. Before
 //   that, it can become an owner at any moment.
 // - [last-replicas-wait] If no other replica stays, a peer's logs remain on its disk. But it waits until the other
-//   leaving peers have released their shards and closed their journals. The head goes last, because they learn of commits
+//   leaving peers have handed over their shards and closed their journals. The head goes last, because they learn of commits
 //   from it.
 // - [headless-leave-ends] Without a head nothing can be handed over. A peer that has had none for longer than a
 //   take-over lasts says so and goes, with everything on its disk. So in the smaller part of a split mesh, leaving does

@@ -244,7 +244,7 @@ test('[send-after-commit]: sends of onActivate leave once, when their record is 
   expect(await at.tokens(zero, 'other')).toEqual(['o1', 'a is up'])
 })
 
-test('[nothing-after-release] an actor that is moved while onActivate runs reveals nothing more of that life', async () => {
+test('[nothing-after-hand-over] an actor that is moved while onActivate runs reveals nothing more of that life', async () => {
   let goOn: (() => void) | undefined
   class Newborn extends Ledger {
     override async onActivate(): Promise<void> {
@@ -479,7 +479,7 @@ test.each([2, 3, 4])(
 )
 
 test.each(LEDGER_KINDS)(
-  '[seal-or-release]: delete while the host is cut off: the name is not free before the host is recovered, %s',
+  '[seal-or-hand-over]: delete while the host is cut off: the name is not free before the host is recovered, %s',
   async (_, types) => {
     const at = await meshOf(5, { types })
     const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]

@@ -15,8 +15,8 @@ async function beginMove(at: ActorMesh, name: string, to: PeerId): Promise<void>
   await at.mesh.await(driver.command({ kind: 'move', shard, epoch, to }))
 }
 
-/** The head does not hear that this peer has released an actor, until the messages pass again. */
-function holdReleases(at: ActorMesh, peer: PeerId): { readonly came: boolean } {
+/** The head does not hear that this peer has handed over an actor, until the messages pass again. */
+function holdHandOvers(at: ActorMesh, peer: PeerId): { readonly came: boolean } {
   const report = { came: false }
   at.mesh.network.fate = (from, _to, message) => {
     if (from !== peer || message.kind !== 'cmd' || message.issued.command.kind !== 'released') return 0
@@ -26,11 +26,11 @@ function holdReleases(at: ActorMesh, peer: PeerId): { readonly came: boolean } {
   return report
 }
 
-test('[nothing-after-release] serveAfterRelease: between its release and the commit of that, an actor answers nothing', async () => {
+test('[nothing-after-hand-over] serveAfterHandOver: between its hand-over and the commit of that, an actor answers nothing', async () => {
   const at = await meshOf(5)
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
-  const report = holdReleases(at, one)
+  const report = holdHandOvers(at, one)
   await beginMove(at, 'a', two)
   await at.mesh.until('its record is acknowledged', () => report.came)
   const late = at.send(three, 'a', 'add', ['late'])
@@ -44,7 +44,7 @@ test('[nothing-after-release] serveAfterRelease: between its release and the com
 })
 
 test.each(LEDGER_KINDS)(
-  '[nothing-after-release] startAfterRelease: a call that waited for a state is not executed if the state has moved, %s',
+  '[nothing-after-hand-over] startAfterHandOver: a call that waited for a state is not executed if the state has moved, %s',
   async (_, types) => {
     const at = await meshOf(7, { types })
     const [zero, one] = at.ids as [PeerId, PeerId]
@@ -56,7 +56,7 @@ test.each(LEDGER_KINDS)(
     await at.move('a', between)
     const waiting = at.send(zero, 'a', 'slowly', ['a2', 'Ledger', 'b', 3])
     await at.mesh.clock.run(500)
-    const report = holdReleases(at, between)
+    const report = holdHandOvers(at, between)
     await beginMove(at, 'a', end)
     await at.mesh.until('its owner knows', () => at.entry('a', between)?.status.kind === 'moving')
     held = false
@@ -378,7 +378,7 @@ describe('[rewrite-after-roll]: a record lies in a journal that no replica answe
   })
 
   test('a move ends at once', async () => {
-    const [, [, dedicated]] = LEDGER_KINDS // whose actors write a release
+    const [, [, dedicated]] = LEDGER_KINDS // whose actors write a hand-over record
     const { at, zero } = await withSilentJournal({ types: dedicated })
     await beginMove(at, 'a', zero)
     await expectAfterRoll(at, () => at.owner('a') === zero)

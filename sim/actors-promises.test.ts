@@ -179,5 +179,5 @@ test.each([
   await at.call(app, 'a', 'add', 'next')
   await mesh.clock.run(1000)
   expect([await at.tokens(app, 'a'), noticeOf(at, 'a')]).toEqual([['next'], undefined])
-  mesh.failures.length = 0 // The release of a failed log fails, too.
+  mesh.failures.length = 0 // The hand-over of a failed log fails, too.
 })

@@ -116,7 +116,7 @@ test('if a host dies while a stop waits for a call, the next one stops the actor
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   await at.place('b', two, 'b1')
-  // The host cannot release the actor while a method runs.
+  // The host cannot hand the actor over while a method runs.
   at.onFrame = ({ frame }) => !(frame.kind === 'call' && frame.id.path !== '')
   at.send(zero, 'a', 'slowly', ['a2', 'Ledger', 'b', 1])
   await at.mesh.clock.run(500)
@@ -131,7 +131,7 @@ test('if a host dies while a stop waits for a call, the next one stops the actor
   expect(await code(at.mesh.await(at.send(two, 'a', 'all')))).toBe('ACTOR_DIED')
 })
 
-test('release-acknowledged-then-head-dies: the actor is moved by the next head, with everything', async () => {
+test('hand-over-acknowledged-then-head-dies: the actor is moved by the next head, with everything', async () => {
   const at = await meshOf(5)
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -152,7 +152,7 @@ test('release-acknowledged-then-head-dies: the actor is moved by the next head, 
   expect(await at.tokens(three, 'a')).toEqual(['a1', 'a2'])
 })
 
-test('release-acknowledged-then-its-host-dies: recovery reads the release', async () => {
+test('hand-over-acknowledged-then-its-host-dies: recovery reads the hand-over', async () => {
   const at = await meshOf(5)
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -690,7 +690,7 @@ test('[repeat-outlives-actor] a call that one incarnation has run is never execu
 })
 
 test.each(LEDGER_KINDS)(
-  'moveWithoutDrain: a release waits for the method that runs, so nothing is acknowledged behind it, %s',
+  'moveWithoutDrain: a hand-over waits for the method that runs, so nothing is acknowledged behind it, %s',
   async (_, types) => {
     const at = await meshOf(5, { types })
     const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
@@ -706,15 +706,15 @@ test.each(LEDGER_KINDS)(
     await at.mesh.until('it runs', () => nested !== undefined)
     const { key: shard, epoch } = at.entry('a')!
     const { driver } = at.mesh.peers.get(zero)!
-    let released = false
+    let handedOver = false
     at.mesh.network.trace = (_from, _to, message) => {
       if (message.kind === 'cmd' && message.issued.command.kind === 'released')
-        released ||= message.issued.command.shards.some((each) => each.shard === shard)
+        handedOver ||= message.issued.command.shards.some((each) => each.shard === shard)
     }
     await at.mesh.await(driver.command({ kind: 'move', shard, epoch, to: three }))
     await at.mesh.until('the host knows', () => at.entry('a', one)?.status.kind === 'moving')
     await at.mesh.clock.run(1000)
-    expect(released).toBe(false)
+    expect(handedOver).toBe(false)
     at.repeat(nested!, two)
     const { size } = (await at.mesh.await(call, 90_000)) as Seen
     expect(size).toBe(2)
@@ -749,7 +749,7 @@ test('retireEarly: an old journal remains a segment until the copy of its actor 
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
 })
 
-test('an actor stops although its journal loses its majority just then: the release is written into the next one', async () => {
+test('an actor stops although its journal loses its majority just then: the hand-over is written into the next one', async () => {
   const at = await ActorMesh.of(5, { seed: 21 })
   const host = at.others(at.head)[0]!
   await at.place('a', host, 'first')
@@ -794,14 +794,14 @@ test('a call that begins as its shard appears in the registry does not overtake 
 })
 
 test.each(LEDGER_KINDS)(
-  '[seal-or-release]: an actor stays until its last record is acknowledged, %s',
+  '[seal-or-hand-over]: an actor stays until its last record is acknowledged, %s',
   async (_, types) => {
     const at = await meshOf(4, { types })
     const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
     await at.place('a', one, 'a1')
     at.mesh.network.fate = (from, _to, { kind }) => (from === one && kind === 'append' ? 'lost' : 0)
     const { key: shard, epoch } = at.entry('a')!
-    // In a hashed shard, the actor writes no release.
+    // In a hashed shard, the actor writes no hand-over record.
     const late = isHashed(shard) ? ['a2'] : []
     for (const token of late) void at.send(one, 'a', 'add', [token])
     await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', shard, epoch, to: two }))

@@ -32,9 +32,9 @@ test('a broken rule of the runtime halts the actor, even if the error is caught'
   onTestFinished(() => commit.mockRestore())
   await at.call(host.id, 'a', 'add', 'second')
   const log = commit.mock.contexts[0] as ActorLog
-  log.release().catch(() => {})
+  log.handOver().catch(() => {})
   expect(() => log.commit(undefined, undefined)).toThrow()
-  expect(at.mesh.failures.splice(0)).toEqual([expect.stringContaining('no commit after a release')])
+  expect(at.mesh.failures.splice(0)).toEqual([expect.stringContaining('no commit after a hand-over')])
   await expect(at.call(host.id, 'a', 'add', 'third')).rejects.toThrow('halted by a bug')
 })
 

@@ -1,5 +1,5 @@
 // Checks the statements of committed registries about shards, boots and terms, on all peers and at all times
-// [seal-or-release], [new-owner-new-epoch], [one-writer], [nothing-silent].
+// [seal-or-hand-over], [new-owner-new-epoch], [one-writer], [nothing-silent].
 //
 //  1. An epoch of a shard has one owner, for ever and on every peer.
 //  2. In the registry of one process, epochs only grow, also if a shard is dropped [epoch-never-repeats].
@@ -87,7 +87,7 @@ export class Assignments {
         `${peer}: [new-owner-new-epoch] epoch ${epoch} of ${key}`,
       )
     if (state.boots.get(owner)?.status === 'dead')
-      this.#fail(`${peer}: [seal-or-release] ${key} is owned by ${owner}, which is dead`)
+      this.#fail(`${peer}: [seal-or-hand-over] ${key} is owned by ${owner}, which is dead`)
   }
 
   #boot(

@@ -8,7 +8,7 @@
 // - [one-actor-history] The acknowledged calls and the read results of an actor form one history, without duplicates.
 // - [one-registry-history] The committed blocks of the registry form one history.
 // - [ack-matches-disk] No replica acknowledges a log that its disk says is sealed, nor more blocks than it has.
-// - [one-owner-at-a-time] An actor gets an owner only when every earlier owner is dead or has released it.
+// - [one-owner-at-a-time] An actor gets an owner only when every earlier owner is dead or has handed it over.
 // - [pointer-never-goes-back] A store's pointer never moves back.
 // - [answers-or-reported] When all faults are over, each actor answers, or a report says why not.
 

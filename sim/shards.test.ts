@@ -579,7 +579,7 @@ test.each(['throws', 'ends its host'])(
   },
 )
 
-test('[nothing-after-release] an actor whose move waits for a step does not fall asleep and wake up behind its release', async () => {
+test('[nothing-after-hand-over] an actor whose move waits for a step does not fall asleep and wake up behind its hand-over', async () => {
   let step = Promise.withResolvers<void>()
   class Working extends Member {
     static override readonly actorName = 'Ledger'
@@ -600,7 +600,7 @@ test('[nothing-after-release] an actor whose move waits for a step does not fall
     const { key: shard, epoch } = at.entry('a')!
     await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', shard, epoch, to }))
     await at.mesh.clock.run(500 + 7 * round)
-    at.mesh.freeze(zero) // so that the release is not committed at once
+    at.mesh.freeze(zero) // so that the hand-over is not committed at once
     step.resolve()
     await at.mesh.clock.run(300)
     tokens.push(`late ${round}`)

@@ -293,22 +293,22 @@ describe('actor log', () => {
     })
   })
 
-  test('[release-is-last] no record follows a release: a request for a snapshot gets the release', async () => {
+  test('[hand-over-is-last] no record follows a hand-over: a request for a snapshot gets the hand-over', async () => {
     const log = makeLog(initial())
-    const released = log.release()
+    const handedOver = log.handOver()
     const last = log.sequence
     const asked = log.writeSnapshot()
     expect(log.sequence).toBe(last)
     expect(log.take(J).map(({ head }) => [head.sequence, head.kind])).toEqual([[last, 'release']])
     log.acknowledged(last, J, 0)
-    await Promise.all([released, asked])
+    await Promise.all([handedOver, asked])
     void log.writeSnapshot()
     expect(log.sequence).toBe(last)
   })
 
-  test('[release-is-last] a release that is written again ends with its last copy', async () => {
+  test('[hand-over-is-last] a hand-over that is written again ends with its last copy', async () => {
     const log = makeLog(initial())
-    const released = log.release()
+    const handedOver = log.handOver()
     const [first] = log.take(J)
     log.rolled(J)
     const [again] = log.take(J)
@@ -316,7 +316,7 @@ describe('actor log', () => {
     log.acknowledged(first!.head.sequence, J, 0)
     await new Promise(setImmediate)
     log.acknowledged(again!.head.sequence, J, 1)
-    expect(await released).toEqual({ journal: J, blockNumber: 1 })
+    expect(await handedOver).toEqual({ journal: J, blockNumber: 1 })
   })
 
   test('[rewrite-after-roll] a roll asks for one snapshot, and only if records of that journal are not acknowledged', () => {

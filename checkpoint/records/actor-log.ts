@@ -13,8 +13,8 @@
 //   asks for it. So no caller waits for a record that is never written.
 // - [consistent-sliced-snapshot] A snapshot that is made in slices is still consistent: changes that come meanwhile
 //   follow it as deltas. Otherwise they are lost, or applied twice.
-// - [release-is-last] A release is the last record, from which the next owner continues. A later request for a snapshot
-//   only waits for the release, because the next owner reuses higher sequence numbers. A release that is written again
+// - [hand-over-is-last] A hand-over record is the last record, from which the next owner continues. A later request for a snapshot
+//   only waits for the hand-over record, because the next owner reuses higher sequence numbers. A hand-over record that is written again
 //   completes only with its last write, for the same reason.
 // - [record-uses-current-key] A record has the key that is in use when it goes into a journal. A snapshot that was
 //   begun in slices under another key is made again.
@@ -78,7 +78,7 @@ interface Pending {
   readonly change?: Change
   readonly tags?: Tags | undefined
   readonly kind: RecordKind
-  /** Set if a delta without a change will do instead of the snapshot or release. */
+  /** Set if a delta without a change will do instead of the snapshot or hand-over record. */
   readonly asDelta?: { readonly unrecorded: CallTableData | undefined }
 }
 
@@ -247,7 +247,7 @@ export class ActorLog implements RecordSource {
   /** Changes have ended the chain before this one within two journals, and not by making the state larger. */
   #wasShortLived = false
   #position: Position | undefined
-  #released = false
+  #isHandedOver = false
   /** The number of changes of {@link unrecorded} that are written. Only the last record of a passivated actor has them. */
   #unrecordedWritten = 0
   /** About the size of the state. Grows with each change, until a snapshot measures it. */
@@ -504,13 +504,13 @@ export class ActorLog implements RecordSource {
 
   /** Writes everything into the current journal. Resolves when that is durable, like {@link whenDurable}. */
   writeSnapshot(): Promise<void> {
-    if (!this.#released) this.#push({ sequence: this.#sequence + 1, kind: 'snapshot' }) // [release-is-last]
+    if (!this.#isHandedOver) this.#push({ sequence: this.#sequence + 1, kind: 'snapshot' }) // [hand-over-is-last]
     return this.whenDurable(this.#sequence)
   }
 
   /** Writes what a sleeping actor needs: {@link wakeAt} and {@link unrecorded}. Resolves like {@link whenDurable}. */
   save(): Promise<void> {
-    if (!this.#released) this.#pushUpkeep('snapshot')
+    if (!this.#isHandedOver) this.#pushUpkeep('snapshot')
     return this.whenDurable(this.#sequence)
   }
 
@@ -557,8 +557,8 @@ export class ActorLog implements RecordSource {
     this.#unrecordedWritten = answers?.changes ?? this.#unrecordedWritten
   }
 
-  /** Writes the last record of this epoch. Resolves with its position once no rewrite is in flight [release-is-last]. */
-  async release(): Promise<Position> {
+  /** Writes the last record of this epoch. Resolves with its position once no rewrite is in flight [hand-over-is-last]. */
+  async handOver(): Promise<Position> {
     this.#pushUpkeep('release')
     while (this.#durable < this.#sequence) await this.whenDurable(this.#sequence)
     return this.#position!
@@ -572,7 +572,7 @@ export class ActorLog implements RecordSource {
     if (this.#journal !== journal || this.#unacknowledged.length === 0) return
     if (this.#failure !== undefined || this.#making !== undefined) return
     if (this.#pending.length > 0) this.#ask()
-    else this.#pushUpkeep(this.#released ? 'release' : 'snapshot')
+    else this.#pushUpkeep(this.#isHandedOver ? 'release' : 'snapshot')
   }
 
   /**
@@ -832,8 +832,8 @@ export class ActorLog implements RecordSource {
 
   cutOff(): void {
     if (this.#failure !== undefined) return
-    // If a release was cut off, its replacement is a release, too.
-    const kind = this.#released ? 'release' : 'snapshot'
+    // If a hand-over record was cut off, its replacement is a hand-over record, too.
+    const kind = this.#isHandedOver ? 'release' : 'snapshot'
     this.#journal = undefined
     if (!this.isSmall && this.#making === undefined && this.written !== undefined) {
       if (this.#pending.length === 0) this.#pushUpkeep(kind)
@@ -846,8 +846,12 @@ export class ActorLog implements RecordSource {
 
   #push(item: Pending, deferred = false): void {
     if (this.#failure !== undefined) throw this.#failure.error
-    invariant(!this.#released || item.kind === 'release', 'no commit after a release', this.#options.owner)
-    if (item.kind === 'release') this.#released = true
+    invariant(
+      !this.#isHandedOver || item.kind === 'release',
+      'no commit after a hand-over',
+      this.#options.owner,
+    )
+    if (item.kind === 'release') this.#isHandedOver = true
     this.#sequence = item.sequence
     if (item.sequence === 1 && item.change === undefined)
       this.#first = {
@@ -863,8 +867,8 @@ export class ActorLog implements RecordSource {
     this.#pendingBytes += sizeOf(item)
     // Too many deferred changes collapse into one pending snapshot.
     if (!this.#chain.isTooLongWith(this.#pending.length, this.#pendingBytes)) return
-    const isRelease = this.#pending.some(({ kind }) => kind === 'release')
-    this.#pending = [{ sequence: item.sequence, kind: isRelease ? 'release' : 'snapshot' }]
+    const isHandOver = this.#pending.some(({ kind }) => kind === 'release')
+    this.#pending = [{ sequence: item.sequence, kind: isHandOver ? 'release' : 'snapshot' }]
     this.#pendingBytes = 0
   }
 
@@ -895,7 +899,7 @@ export class ActorLog implements RecordSource {
         key,
         fields,
         unrecorded: asDelta?.unrecorded,
-        isRelease: kind === 'release',
+        isHandOver: kind === 'release',
       }
       const text = encodeDelta(delta)
       const isFirst = base !== undefined && records.length === 0

@@ -40,7 +40,7 @@ const PREFIX_BYTES = 5
 /** Small enough for other records to pass between the parts of a large snapshot, large enough that there are few parts. */
 export const PART_BYTES = 1024 * 1024
 
-/** A `release` is a snapshot after which the actor writes nothing more in this epoch. */
+/** A `release` is a hand-over record: a snapshot after which the actor writes nothing more in this epoch. */
 export type RecordKind = 'snapshot' | 'delta' | 'release'
 
 /** The `wakeAt` of an actor that stays passivated until it is called. */
@@ -150,7 +150,7 @@ export interface DeltaBody {
   /** Replaces {@link SnapshotBody.unrecorded}. */
   readonly unrecorded?: CallTableData | undefined
   /** It stands for a record of the kind `release`. */
-  readonly isRelease?: boolean | undefined
+  readonly isHandOver?: boolean | undefined
   /** Replaces {@link SnapshotBody.fields}. */
   readonly fields?: readonly string[] | undefined
 }
@@ -280,14 +280,14 @@ export function snapshotOf<State>(
 }
 
 export function encodeDelta(delta: DeltaBody): Uint8Array {
-  const { patches, calls, taskQueue, key, restated, unrecorded, isRelease, fields } = delta
+  const { patches, calls, taskQueue, key, restated, unrecorded, isHandOver, fields } = delta
   const lines = calls.map(
     ({ caller, n, path, lowWaterMarks: { own, all }, result, retryOf }): CallLine =>
       retryOf ? [caller, n, path, own, all, result, retryOf] : [caller, n, path, own, all, result],
   )
   const keyLine = key && keyLineOf(key, calls[0])
-  if (restated?.length || unrecorded || isRelease || fields) {
-    const rest = [keyLine ?? null, restated ?? [], unrecorded ?? null, isRelease === true, fields ?? null]
+  if (restated?.length || unrecorded || isHandOver || fields) {
+    const rest = [keyLine ?? null, restated ?? [], unrecorded ?? null, isHandOver === true, fields ?? null]
     return encode([patches, lines, taskQueue, ...rest], patches.length)
   }
   if (keyLine !== undefined) return encode([patches, lines, taskQueue, keyLine], patches.length)
@@ -327,7 +327,7 @@ const deltaFields = tuple<
 
 /** Throws on other bytes. */
 export function decodeDelta(body: Uint8Array): DeltaBody {
-  const [patches, lines, taskQueue = [], keyLine, restated, unrecorded, isRelease, fields] = deltaFields(
+  const [patches, lines, taskQueue = [], keyLine, restated, unrecorded, isHandOver, fields] = deltaFields(
     decode(body),
   )
   const calls = lines.map(([caller, n, path, own, all, result, retryOf]) => ({
@@ -341,7 +341,7 @@ export function decodeDelta(body: Uint8Array): DeltaBody {
   const rest = restated && {
     restated,
     unrecorded: unrecorded ?? undefined,
-    isRelease,
+    isHandOver,
     fields: fields ?? undefined,
   }
   if (!keyLine) return { patches, calls, taskQueue, ...rest }

@@ -17,7 +17,7 @@
 //
 // - [end-covers-acked] The journal's end is committed only once a majority has everything up to it, and it includes
 //   everything that was acknowledged. Half of the replicas will do if the others are missing: no record was acknowledged
-//   without one of them, and none will be. Part of [seal-or-release].
+//   without one of them, and none will be. Part of [seal-or-hand-over].
 // - [only-sealed-replies-count] Only `sealed` answers of the listed stores count; `unknown` never does. Otherwise an
 //   empty disk ends the journal at length 0. Part of [lost-data-never-votes].
 // - [loss-needs-consent] [end-covers-acked] is given up only if an operator accepted the loss, and only after the

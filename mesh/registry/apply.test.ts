@@ -98,7 +98,7 @@ function mesh(): Table {
   return table
 }
 
-describe('the end of an assignment [seal-or-release], [new-owner-new-epoch]', () => {
+describe('the end of an assignment [seal-or-hand-over], [new-owner-new-epoch]', () => {
   test('recover gives a new epoch, the sealed journals as segments, and an owner', () => {
     const table = mesh()
     table.open('b', 'J')
@@ -131,13 +131,13 @@ describe('the end of an assignment [seal-or-release], [new-owner-new-epoch]', ()
     expect(table.shard).toMatchObject({ owner: table.boot('c'), epoch: 2 })
   })
 
-  test('a release counts only from the owner, in its journal, under its epoch', () => {
+  test('a hand-over counts only from the owner, in its journal, under its epoch', () => {
     const table = mesh()
     table.open('b', 'J')
     table.open('c', 'K')
     table.create('b')
     table.apply('a', { kind: 'move', shard: key, epoch: 1, to: peerId('c') })
-    const release = (boot: string, journal: string, epoch: number) =>
+    const handOver = (boot: string, journal: string, epoch: number) =>
       table.apply(boot, {
         kind: 'released',
         boot: table.boot(boot),
@@ -145,11 +145,11 @@ describe('the end of an assignment [seal-or-release], [new-owner-new-epoch]', ()
         length: 4,
         shards: [{ shard: key, epoch, owner: table.boot('c') }],
       })
-    release('c', 'K', 1)
-    release('b', 'J', 9)
-    expect(release('b', 'K', 1).ok).toBe(false)
+    handOver('c', 'K', 1)
+    handOver('b', 'J', 9)
+    expect(handOver('b', 'K', 1).ok).toBe(false)
     expect(table.shard.owner).toBe(table.boot('b'))
-    release('b', 'J', 1)
+    handOver('b', 'J', 1)
     expect(table.shard).toMatchObject({ owner: table.boot('c'), epoch: 2, status: { kind: 'running' } })
     expect(table.segments()).toEqual(['J<4@1'])
   })
@@ -217,7 +217,7 @@ describe('journals are retired only when nothing may be read from them [retire-o
     table.create('b')
     table.recover('b', { J: 5 }, 'c')
     table.open('c', 'K')
-    const release = () =>
+    const handOver = () =>
       table.apply('c', {
         kind: 'released',
         boot: table.boot('c'),
@@ -228,15 +228,15 @@ describe('journals are retired only when nothing may be read from them [retire-o
     const move = () =>
       table.apply('a', { kind: 'move', shard: key, epoch: table.shard.epoch, to: peerId('a') })
     move()
-    // The copy that this tells of may lie beyond what the release names.
+    // The copy that this tells of may lie beyond what the hand-over names.
     table.trim('c', 'J', 2)
     expect(table.segments()).toEqual(['J<5@1'])
-    release()
+    handOver()
     expect(table.segments()).toEqual(['K<3@2', 'J<5@1'])
     const shards = [{ shard: key, epoch: 3, owner: table.boot('c') }]
     table.apply('a', { kind: 'assign', shards })
     move()
-    release()
+    handOver()
     expect(table.segments()).toEqual(['K<3@3', 'K<3@2', 'J<5@1'])
   })
 
@@ -404,14 +404,14 @@ describe('[registry-checks-placement] an owner has room', () => {
     table.open('a', 'J')
     table.create('a', first)
     table.create('b', second)
-    const release = (epoch: number, owner: string) => {
+    const handOver = (epoch: number, owner: string) => {
       table.apply('a', { kind: 'move', shard: first, epoch, to: peerId(owner) })
       const shards = [{ shard: first, epoch, owner: table.boot(owner) }]
       table.apply('a', { kind: 'released', boot: table.boot('a'), journal: logKey('J'), length: 1, shards })
     }
-    release(1, 'a')
+    handOver(1, 'a')
     expect(owners(table)).toEqual([table.boot('a'), table.boot('b')])
-    release(2, 'b')
+    handOver(2, 'b')
     expect(owners(table)).toEqual([null, table.boot('b')])
   })
 

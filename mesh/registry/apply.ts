@@ -1,7 +1,7 @@
 // The only way to change the registry: `applyCommand` applies one committed command to the table and returns the
 // result. It is deterministic and never throws, so every peer that applies the same log has the same table.
 //
-// - [seal-or-release] An assignment ends only by `recover` (its boot's journals are sealed) or `released` (its release is
+// - [seal-or-hand-over] An assignment ends only by `recover` (its boot's journals are sealed) or `released` (its hand-over is
 //   acknowledged). Otherwise the shard has two owners, and calls answered at one owner are missing at the other.
 // - [new-owner-new-epoch] A shard gets an owner only if it has none; every end of an assignment raises its epoch.
 // - [recover-names-all-journals] `recover` names exactly the boot's unretired journals, each sealed or closed. After
@@ -168,7 +168,7 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
     case 'move':
       return move(table, command)
     case 'released':
-      return released(table, command)
+      return handedOver(table, command)
     case 'migrating':
       return migrating(table, command)
     case 'passed':
@@ -347,7 +347,7 @@ function trim(
   for (const { shard: key, epoch, upTo } of shards) {
     const shard = table.shards.get(key)
     if (!shard || (shard.owner ?? boot) !== boot || shard.epoch !== epoch) continue
-    // The shard's pending release may name a journal length from before the compacted records.
+    // The shard's pending hand-over may name a journal length from before the compacted records.
     if (shard.status.kind !== 'running') continue
     const segments = shard.segments.filter((segment) => segment.journal !== journal || segment.epoch > upTo)
     table.shards.set(key, { ...shard, segments })
@@ -387,10 +387,10 @@ function move(table: RegistryTable, { shard: key, epoch, to }: Command & { kind:
   return done
 }
 
-function released(table: RegistryTable, command: Command & { kind: 'released' }): CommandResult {
+function handedOver(table: RegistryTable, command: Command & { kind: 'released' }): CommandResult {
   const journal = table.journals.get(command.journal)
   if (!journal || journal.boot !== command.boot)
-    return reject('unknown-journal', 'the release is in no journal of this boot')
+    return reject('unknown-journal', 'the hand-over is in no journal of this boot')
   noteWritten(table, journal, command.length)
   const shared = sharing()
   for (const { shard: key, epoch, owner, version } of command.shards) {

@@ -2,7 +2,7 @@
 // an operator has asked for an older version. node/actors/query/migrator.ts makes the pass.
 //
 // - [downgrade-is-final] Once the pass of a downgrade has ended, the newer class starts no actor of the type. Each shard is
-//   released with the older version, and from then on an older host can take it, also after a crash.
+//   handed over with the older version, and from then on an older host can take it, also after a crash.
 // - [older-owner-voids-pass] A pass counts only while no shard goes to a host with an older class. Such a host may have run
 //   without a shard all along, and now creates actors in the old version.
 // - [crash-is-no-roll-forward] A newer host that crashes during a rollback, and is started again as it was, still converts

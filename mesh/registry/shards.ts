@@ -107,7 +107,7 @@ export function asPlacedNext(state: RegistryState, { vacancy, ...shard }: ShardE
   return { ...shard, options, ...(vacancy === 'vacant' && { vacancy }) }
 }
 
-/** The shard after its owner has released it or was lost. `segments` has the owner's records, too. */
+/** The shard after its owner has handed it over or was lost. `segments` has the owner's records, too. */
 export function disowned(
   state: RegistryState,
   shard: ShardEntry,

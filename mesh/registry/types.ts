@@ -148,7 +148,7 @@ export interface ShardEntry {
   readonly poisonChecks?: readonly PoisonCheck[] | undefined
   /** The newest few notices. Informational only: the log is authoritative. */
   readonly notices?: readonly Notice[]
-  /** `moving`: the owner is releasing the shard, which then gets a new owner. */
+  /** `moving`: the owner is handing over the shard, which then gets a new owner. */
   readonly status: { readonly kind: 'running' } | { readonly kind: 'moving'; readonly to?: PeerId }
 }
 

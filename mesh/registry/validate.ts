@@ -38,7 +38,7 @@ function validateShard({ boots, journals, shards }: RegistryState, shard: ShardE
   const layout = shards.types.get(typeOfActor(key))?.layout
   invariant(layout !== undefined && isHashed(key) === (layout === 'hashed'), '[shard-never-changes]')
   invariant(owner === null || (boots.get(owner)?.status ?? 'dead') !== 'dead', 'a dead boot is no owner')
-  invariant(owner !== null || status.kind !== 'moving', 'a shard that moves has an owner to release it')
+  invariant(owner !== null || status.kind !== 'moving', 'a shard that moves has an owner to hand it over')
   for (const segment of segments) {
     const journal = journals.get(segment.journal)
     invariant(journal !== undefined, 'no segment is retired')

@@ -122,7 +122,7 @@ proctype participant(byte p) {
   :: d_step { me.called -> me.called = 0 }
   /* The answer is from the lock that it has now, or else from a lost one, as at a deposed owner. */
   :: d_step { phase == CALLING && !me.answered -> me.answered = true; me.known = me.locked == name && !me.prepared }
-  /* A failover, a release or a time-out [open-branch-may-end], [prepared-never-expires]. */
+  /* A failover, a hand-over or a time-out [open-branch-may-end], [prepared-never-expires]. */
   :: d_step { me.locked && (!me.prepared || FAULT == PREPARED_EXPIRES) -> unlock() }
   /* [vote-proves-lock] */
   :: d_step { me.locked && !me.prepared && (me.asked || FAULT == IGNORES_TOKEN && isWriter(p)) -> me.prepared = true }

@@ -101,7 +101,7 @@ export class ActivationLog {
   get wasAwake(): boolean {
     return this.#recovered !== undefined && this.#recovered.wakeAt === undefined
   }
-  /** The same, and that owner did not release it. */
+  /** The same, and that owner did not hand it over. */
   get wasLost(): boolean {
     return this.wasAwake && this.#recovered!.kind !== 'release'
   }

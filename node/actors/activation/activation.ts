@@ -46,7 +46,7 @@ export interface ActivationUse {
   leaves(activation: Activation): void
 }
 
-const OUTGOING: ReadonlySet<Phase> = new Set(['stopping', 'saving', 'asleep', 'releasing', 'released'])
+const OUTGOING: ReadonlySet<Phase> = new Set(['stopping', 'saving', 'asleep', 'handing over', 'handed over'])
 
 /** In these, the task queue changes without an object, or none can start. */
 const UNATTENDED: ReadonlySet<Phase> = new Set(['administering', 'ending', 'pausing', 'broken'])
@@ -64,7 +64,7 @@ export interface ActivationInit extends Pick<ActivationLogInit, 'find'> {
 export interface Departure {
   readonly reason: DeactivateReason
   /** False if the peer closes, and the shard stays its own. */
-  readonly isRelease: boolean
+  readonly isHandOver: boolean
 }
 
 /** What is to be written beside the phases. Requests that come before it begins share it. */
@@ -298,7 +298,7 @@ export class Activation {
 
   /** Resolves when its last record here is acknowledged, or it was evicted. */
   leave(departure: Departure): Promise<void> {
-    if (this.#life.phase === 'released') return Promise.resolve()
+    if (this.#life.phase === 'handed over') return Promise.resolve()
     this.#departure ??= { ...departure, ...Promise.withResolvers<void>() }
     this.#send('leave')
     return this.#departure.promise
@@ -340,9 +340,9 @@ export class Activation {
     const { warn, mesh } = this.#init.services
     warn(this.entry, 'an actor is halted by a bug in actor-mesh. Please report it', error)
     mesh.survived(error)
-    if (phase === 'broken' || phase === 'released' || phase === 'asleep') return
+    if (phase === 'broken' || phase === 'handed over' || phase === 'asleep') return
     // The next owner may not see records that are still under way, so their calls must get no result.
-    if (phase === 'releasing') return this.evict(MOVING, error)
+    if (phase === 'handing over') return this.evict(MOVING, error)
     this.#killed = { kind: 'lost', why: 'the actor was halted' }
     this.#send('broke')
   }
@@ -458,9 +458,9 @@ export class Activation {
         return this.#end(signal)
       case 'saving':
         return this.#save(signal)
-      case 'releasing':
-        return this.#release()
-      case 'released':
+      case 'handing over':
+        return this.#handOver()
+      case 'handed over':
         return void this.#departure?.resolve()
       case 'broken':
         return void this.#halt()
@@ -644,7 +644,7 @@ export class Activation {
     const log = this.log.now
     this.#copying = undefined
     const beforeWriting = (): void => {
-      if (this.isLeaving) throw new MeshUnavailableError(`${this.entry.key} is moving`) // [nothing-after-release]
+      if (this.isLeaving) throw new MeshUnavailableError(`${this.entry.key} is moving`) // [nothing-after-hand-over]
       if (log === undefined || !this.#init.services.mesh.registry!.erasure.answers) return
       // A replay would bring the answers back, so the whole chain goes.
       if (eraseAnswers(log, isTombstone(log) ? log.sequence : 0)) tests.push(() => true)
@@ -674,10 +674,11 @@ export class Activation {
     }
   }
 
-  async #release(): Promise<undefined> {
+  async #handOver(): Promise<undefined> {
     this.#converter.downgrade() // [sleeps-downgraded]
     await this.log.written()
     // The next owner starts such an actor at once, and must not take the move for a crash.
-    if (this.#departure!.isRelease && this.log.living?.saysWhenDue === false) await this.log.living.release()
+    if (this.#departure!.isHandOver && this.log.living?.saysWhenDue === false)
+      await this.log.living.handOver()
   }
 }

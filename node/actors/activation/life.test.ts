@@ -44,7 +44,7 @@ function endsOfTask({ life, log, adminCall }: World): readonly Move[] {
     stopping: [['done', { hasObject: false }], ['failed']],
     ending: [['done', { log: 'absent', isSaved: true }]],
     saving: [['done', log === 'provisional' ? written('deleted') : { isSaved: true }]],
-    releasing: [['done']],
+    'handing over': [['done']],
     broken: [['admin', { adminCall: 'restart' }]],
   }
   return ends[life.phase] ?? []
@@ -110,8 +110,8 @@ function after(before: World, [event, change]: Move): World {
   )
   holds(!before.life.isLeaving || life.isLeaving, 'nobody returns')
   holds(
-    !life.isLeaving || (isEmpty && ['stopping', 'releasing', 'released'].includes(phase)),
-    '[nothing-after-release]',
+    !life.isLeaving || (isEmpty && ['stopping', 'handing over', 'handed over'].includes(phase)),
+    '[nothing-after-hand-over]',
   )
   holds(
     phase !== 'asleep' || (isEmpty && world.isSaved && !world.owesCopy && !world.owesAlarm),
@@ -149,7 +149,7 @@ test('after any order of events, the tasks come to rest with every call, admin c
     for (let steps = 0; steps < 20 && progressOf(world).length > 0; steps++)
       world = after(world, progressOf(world)[0]!)
     const { call, adminCall, owesAlarm, owesCopy, life } = world
-    const isStuck = progressOf(world).length > 0 || life.isLeaving !== (life.phase === 'released')
+    const isStuck = progressOf(world).length > 0 || life.isLeaving !== (life.phase === 'handed over')
     return isStuck || call !== 'none' || adminCall !== 'none' || owesAlarm || owesCopy
   })
   expect(unserved.slice(0, 3)).toEqual([])

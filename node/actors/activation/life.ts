@@ -7,7 +7,7 @@
 //     asleep ─▶ loading ─▶ decide ─▶ starting ─▶ serving ─▶ stopping ─▶ decide
 //                            │          └───────────┴─▶ pausing ─▶ decide
 //                            ├─▶ resolving, answering, administering, ending, saving, idle ─▶ decide
-//                            ├─▶ releasing ─▶ released
+//                            ├─▶ handing over ─▶ handed over
 //                            └─▶ asleep
 //
 // The "object" is the instance of the actor's class. An "admin call" is a restart, a deletion or a restore. One mailbox lasts
@@ -19,7 +19,7 @@
 //   unless its name was kept (absent.ts).
 //
 // - [one-object] An object starts only after the previous one has stopped, or was killed.
-// - [nothing-after-release] Once the actor leaves, nothing begins but its stop and its release.
+// - [nothing-after-hand-over] Once the actor leaves, nothing begins but its stop and its hand-over.
 // - [sleep-only-saved] The actor leaves memory only with an empty mailbox, and when acknowledged records have everything.
 // - [tombstone-before-next-life] No tombstone is being written while the next incarnation begins. It could land
 //   behind that actor's first record, and delete it.
@@ -51,8 +51,8 @@ export type Phase =
   /** It writes a record, unless it can wake from the records that it has. */
   | 'saving'
   /** Its last records under this owner are acknowledged. */
-  | 'releasing'
-  | 'released'
+  | 'handing over'
+  | 'handed over'
   /** It is halted by a bug of the runtime, until an admin call comes or its shard moves. No record says so. */
   | 'broken'
 
@@ -127,7 +127,7 @@ export function next(life: Life, event: LifeEvent, situation: Situation): Step {
 
 function react(life: Life, event: LifeEvent, situation: Situation): Step {
   const { phase } = life
-  if (event === 'evict') return enter({ ...life, isLeaving: true }, 'released', 'kill', 'redirect')
+  if (event === 'evict') return enter({ ...life, isLeaving: true }, 'handed over', 'kill', 'redirect')
   if (life.isLeaving) return whileLeaving(life, event)
   if (phase === 'broken' && (event === 'admin' || event === 'kill')) return enter(life, 'loading')
   switch (event) {
@@ -157,7 +157,7 @@ function react(life: Life, event: LifeEvent, situation: Situation): Step {
     case 'leave': {
       const leaving = { ...life, isLeaving: true }
       if (phase === 'stopping') return stay(leaving, 'redirect')
-      return enter(leaving, phase === 'serving' ? 'stopping' : 'releasing', 'redirect')
+      return enter(leaving, phase === 'serving' ? 'stopping' : 'handing over', 'redirect')
     }
     case 'hurry':
       return stay(life)
@@ -172,13 +172,13 @@ function react(life: Life, event: LifeEvent, situation: Situation): Step {
   }
 }
 
-/** [nothing-after-release] */
+/** [nothing-after-hand-over] */
 function whileLeaving(life: Life, event: LifeEvent): Step {
   const isStopping = life.phase === 'stopping'
-  if (event === 'done') return enter(life, isStopping ? 'releasing' : 'released')
-  if (event === 'broke') return enter(life, isStopping ? 'releasing' : 'released', 'kill', 'redirect')
+  if (event === 'done') return enter(life, isStopping ? 'handing over' : 'handed over')
+  if (event === 'broke') return enter(life, isStopping ? 'handing over' : 'handed over', 'kill', 'redirect')
   if (isStopping && (event === 'kill' || event === 'failed'))
-    return enter(life, 'releasing', 'kill', 'redirect')
+    return enter(life, 'handing over', 'kill', 'redirect')
   return stay(life, isStopping && event === 'hurry' ? 'interrupt' : 'redirect')
 }
 

@@ -84,7 +84,7 @@ export interface HostServices {
   readonly coordinator: Coordinator
   readonly shapes: Shapes
   readonly turns: ActorTurns
-  /** By `tenureKey`, while a shard is being released. */
+  /** By `tenureKey`, while a shard is being handed over. */
   readonly drains: Map<string, Drain>
   readonly backlog: Backlog
   readonly reports: ShardReports

@@ -197,7 +197,7 @@ export class Transactions {
       const { failure } = calls
       if (failure !== undefined) branch?.abort()
       if (failure === undefined || isSkipped || !jobs.has(job)) return
-      // A stop waits only for an attempt that has the lock. Any other may record nothing now [nothing-after-release].
+      // A stop waits only for an attempt that has the lock. Any other may record nothing now [nothing-after-hand-over].
       if (!isActive() && (branch === undefined || failure.setback === 'conflict'))
         return jobs.answer(job, MOVING)
       // [outage-uses-no-attempt]

@@ -21,7 +21,7 @@ const failure = (promise: Promise<unknown>): Promise<unknown> =>
   )
 
 describe('lifecycle', () => {
-  test('move: the actor drains, is released, and serves elsewhere without losing a call', async () => {
+  test('move: the actor drains, is handed over, and serves elsewhere without losing a call', async () => {
     const mesh = await peers('abc')
     const { runtime, peer } = mesh.node('a')
     const counter = runtime.ref(Counter, 'x')

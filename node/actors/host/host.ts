@@ -1,5 +1,5 @@
 // The actors of one boot of this peer. It follows the committed registry [apply-only-committed]: it serves the shards
-// that the registry gives to this boot, looks after their segments or releases them, and drops those that the registry
+// that the registry gives to this boot, looks after their segments or hands them over, and drops those that the registry
 // takes away. When the boot is over, a new host replaces this one, and nothing of the old boot can reach it
 // [fence-late-messages].
 
@@ -52,8 +52,8 @@ import type { Feed } from '../watch/feed.ts'
 import { NOT_HERE, type Watchable } from '../watch/watched-actor.ts'
 import { EarlyCalls } from './early-calls.ts'
 import { evacuate } from './evacuation.ts'
+import { HandOvers } from './hand-overs.ts'
 import { Passivator } from './passivator.ts'
-import { Releaser } from './releaser.ts'
 import { type HostInit, type HostParts, type Resident, Residents } from './residents.ts'
 import { Revisits } from './revisits.ts'
 import { SeenCalls } from './seen-calls.ts'
@@ -92,7 +92,7 @@ export class Host {
   readonly #wakeQueue: WakeQueue
   readonly #revisits: Revisits
   readonly #passivator: Passivator
-  readonly #releaser: Releaser
+  readonly #handOvers: HandOvers
   readonly #checks: ShardChecks
   readonly #scan: Debounce
   /** True while calls from outside have to wait [drain-before-cut]. */
@@ -126,7 +126,7 @@ export class Host {
     this.#passivator = new Passivator(init)
     this.#wakeQueue = new WakeQueue(init, this.#passivator)
     this.#waker = new Waker(init, revisits, uses, this.#wakeQueue)
-    this.#releaser = new Releaser(init)
+    this.#handOvers = new HandOvers(init)
     this.#checks = new ShardChecks(init)
     this.census = new WorkflowCensus(init)
     this.#scan = new Debounce(init.clock, SCAN_DELAY_MS, () => this.#lookThrough())
@@ -299,7 +299,7 @@ export class Host {
 
   /** This peer is leaving, and interrupts calls that still run at that time of the monotonic clock. */
   leaveBy(deadline: number): void {
-    this.#releaser.deadline = deadline
+    this.#handOvers.deadline = deadline
   }
 
   /** See {@link Residents.with}. */
@@ -476,7 +476,7 @@ export class Host {
     }
   }
 
-  /** The name's shard, if it is here in that epoch, and its release has not begun. */
+  /** The name's shard, if it is here in that epoch, and its hand-over has not begun. */
   #openShard(actor: ActorKey, epoch: number): ShardEntry | undefined {
     const shard = this.#residents.shardOf(actor)
     return shard?.epoch === epoch && !this.#isClosing && this.#residents.isOpen(shard) ? shard : undefined
@@ -525,7 +525,7 @@ export class Host {
       Promise.allSettled(
         all.map((activation) => {
           void late.promise.then(() => activation.hurry())
-          return activation.leave({ reason, isRelease: false })
+          return activation.leave({ reason, isHandOver: false })
         }),
       )
     const closeAll = async (): Promise<void> => {
@@ -565,7 +565,7 @@ export class Host {
     this.#passivator.stop()
     this.#compactor.stop()
     this.#init.reports.stop()
-    this.#releaser.stop()
+    this.#handOvers.stop()
     this.#inspector.stop()
     this.#checks.stop()
     this.census.stop()
@@ -657,7 +657,7 @@ export class Host {
   #serve(shard: ShardEntry): void {
     const { key, status, vacancy } = shard
     const { daemon, idleMs } = this.#init.types.find(typeOfActor(key))!
-    if (status.kind === 'moving') void this.#releaser.add(shard)
+    if (status.kind === 'moving') void this.#handOvers.add(shard)
     else if (daemon && idleMs === 0 && !vacancy && !this.#activations.get(key)?.live) this.wake(key)
   }
 }

@@ -2,7 +2,7 @@
 // asleep in a recent journal. Any other name is looked up in the segments of its shard.
 //
 // - [one-activation] A name has at most one activation, and only that writes its records. While it has none,
-//   compaction can lock it to write one. Lookups and the shard's release wait for that.
+//   compaction can lock it to write one. Lookups and the shard's hand-over wait for that.
 // - [memory-has-own-records] Memory has every name that has written into a journal of this boot during its shard's current
 //   epoch, until that journal is retired or in the inventory on disk. Such a segment is not read to find a name.
 //   A name stays as long as any link of its chain is in such a journal, because compaction takes the names from here.
@@ -53,7 +53,7 @@ interface Tenure {
   readonly locked: Map<ActorKey, Promise<void>>
   /** The shard's accepted losses that memory has followed. */
   losses: number | undefined
-  /** Its release has begun, so no name comes into memory any more. */
+  /** Its hand-over has begun, so no name comes into memory any more. */
   isShut: boolean
 }
 

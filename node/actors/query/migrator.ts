@@ -228,7 +228,7 @@ export class Migrator {
     )
     const moved = own.filter(({ key, epoch, version: needed = 0 }) =>
       to !== undefined && needed > to
-        ? mesh.command({ kind: 'move', shard: key, epoch }).catch(() => {}) // Its release lowers that version.
+        ? mesh.command({ kind: 'move', shard: key, epoch }).catch(() => {}) // Its hand-over lowers that version.
         : elsewhere.move({ key, epoch }, isBetter),
     )
     if (moved.length > 0) clock.setTimer(MOVE_AGAIN_MS, () => this.registryChanged())

@@ -1,8 +1,8 @@
 // Hands over the shards that the registry wants elsewhere: their actors leave, and `released` is repeated to whoever is head
-// until the registry shows it [seal-or-release]. Actors that sleep stay where they are, in the shard's segments.
+// until the registry shows it [seal-or-hand-over]. Actors that sleep stay where they are, in the shard's segments.
 //
 // - [serve-until-head-answers] A moving shard serves until the head answers. The link may work in one direction only, and a
-//   shard whose release does not reach the head gets no new owner.
+//   shard whose hand-over does not reach the head gets no new owner.
 // - [bounded-drain] A shard's actors leave together, once no call runs (drain.ts). Calls that outlast `PATIENCE_MS` are
 //   interrupted, and run again at the next owner.
 // - [few-shards-at-a-time] Shards with many awake actors take turns, and serve until theirs has come. By then, the replicas
@@ -24,7 +24,7 @@ import type { HostParts } from './residents.ts'
 const PATIENCE_MS = 10_000
 /** For calls that still run when the whole shard stops. All its callers wait meanwhile. */
 const LAST_CALLS_MS = 1000
-/** A release fails if the head does not answer. */
+/** A hand-over fails if the head does not answer. */
 const AGAIN_MS = 1000
 const LOOK_MS = 20
 /** Ending this many actors takes some tens of milliseconds. */
@@ -42,17 +42,17 @@ const TURN_MS = 250
 const FEW_BLOCKS = 64
 const INVENTORY_MS = 3000
 
-interface Released extends ShardEpoch {
+interface HandedOver extends ShardEpoch {
   readonly length: number
   readonly version?: number
 }
 
-export class Releaser {
+export class HandOvers {
   /** When a leaving peer interrupts the remaining calls, on the monotonic clock. */
   deadline: number | undefined
   readonly #init: HostParts
-  readonly #releasing = new Set<string>()
-  readonly #batches: Batches<LogKey, Released>
+  readonly #underWay = new Set<string>()
+  readonly #batches: Batches<LogKey, HandedOver>
   /** One round trip to the head, shared by all moving shards. */
   #answered: Promise<unknown> | undefined
   /** By open journal, while its replicas inventory it. */
@@ -74,13 +74,13 @@ export class Releaser {
   /** Idempotent for each epoch of the shard. */
   async add(shard: ShardEntry): Promise<void> {
     const key = tenureKey(shard.key, shard.epoch)
-    if (this.#releasing.has(key)) return
-    if (this.#releasing.add(key).size === 1) this.#ended = 0
+    if (this.#underWay.has(key)) return
+    if (this.#underWay.add(key).size === 1) this.#ended = 0
     while (this.#isPending(shard))
-      await this.#releaseInTurn(shard).catch(() =>
+      await this.#handOverInTurn(shard).catch(() =>
         this.#isPending(shard) ? sleep(this.#init.clock, AGAIN_MS) : undefined,
       )
-    this.#releasing.delete(key)
+    this.#underWay.delete(key)
     this.#init.drains.delete(key)
   }
 
@@ -89,20 +89,20 @@ export class Releaser {
   }
 
   /** [few-shards-at-a-time] */
-  async #releaseInTurn(shard: ShardEntry): Promise<void> {
+  async #handOverInTurn(shard: ShardEntry): Promise<void> {
     const { residents, clock } = this.#init
     await this.#prepareReplicas(shard)
     await this.#headAnswers() // [serve-until-head-answers]
     const size = residents.awakeIn(shard).length
     while (this.#ending > 0 && this.#ending + size > this.#turnSize) await this.#turnEnded.wait(TURN_MS)
     this.#ending += size
-    const released = this.#release(shard)
-    await within(clock, released, TURN_MS, undefined).catch(() => {})
+    const handedOver = this.#drainAndHandOver(shard)
+    await within(clock, handedOver, TURN_MS, undefined).catch(() => {})
     if (this.#turnSize < ACTORS_AT_A_TIME) await sleep(clock, WARM_UP_MS)
     this.#ending -= size
     this.#ended += size
     this.#turnEnded.raise()
-    await released
+    await handedOver
   }
 
   /** In actors. Turns are larger if they would not all fit before the deadline otherwise. */
@@ -146,12 +146,12 @@ export class Releaser {
     return inventorying
   }
 
-  async #release(shard: ShardEntry): Promise<void> {
+  async #drainAndHandOver(shard: ShardEntry): Promise<void> {
     const { residents, watches, mesh, clock } = this.#init
     const older = this.#downgradeOf(shard)
     const departure: Departure = {
       reason: mesh.registry!.peers.get(mesh.self)?.leaving ? 'leaving' : 'moving',
-      isRelease: true,
+      isHandOver: true,
     }
     await Promise.all(residents.awakeIn(shard).map(({ live }) => live?.workflows?.finishSteps()))
     const isLate = await (isHashed(shard.key) ? this.#drain(shard) : this.#awaitOnlyActor(shard, departure))
@@ -165,7 +165,7 @@ export class Releaser {
     await within(clock, left, LAST_CALLS_MS, undefined)
     for (const each of awake) each.hurry()
     await left
-    await residents.unlocked(shard) // [nothing-after-release]
+    await residents.unlocked(shard) // [nothing-after-hand-over]
     await this.#handOver(shard, older === this.#downgradeOf(shard) ? older : undefined)
   }
 
@@ -232,13 +232,13 @@ export class Releaser {
         continue
       }
       const length = journals.acknowledged(journal)!
-      const released = {
+      const handedOver = {
         shard: shard.key,
         epoch: shard.epoch,
         length,
         ...(version !== undefined && { version }),
       }
-      await this.#batches.add(journal, released).catch(() => {}) // The loop retries until there is a head.
+      await this.#batches.add(journal, handedOver).catch(() => {}) // The loop retries until there is a head.
       if (this.#isPending(shard)) await sleep(clock, backoff.next())
     }
   }
@@ -250,7 +250,7 @@ export class Releaser {
     return this.#answered
   }
 
-  async #report(journal: LogKey, items: readonly Released[]): Promise<void> {
+  async #report(journal: LogKey, items: readonly HandedOver[]): Promise<void> {
     const length = Math.max(...items.map((item) => item.length))
     const shards = items.map(({ length: _, ...item }) => ({ ...item, owner: null }))
     await this.#init.mesh.command({ kind: 'released', boot: this.#init.boot, journal, length, shards })
