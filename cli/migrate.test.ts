@@ -15,7 +15,7 @@ const flat = (text: string): string => text.replace(/\s+/g, ' ')
 /** Accounts `a0`, `a1`, … with as many euros. The peers after the hosts only call. */
 async function stage(hosts: number, others = 0) {
   const reserved = new ReservedPorts()
-  onTestFinished(() => reserved.release())
+  onTestFinished(() => reserved.free())
   const ports = await reserved.takeMany(hosts + others)
   const releases = new Map<number, Release>()
   const net = await createTestnet(hosts + others, {

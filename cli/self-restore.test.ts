@@ -47,7 +47,7 @@ test('whoever is killed during the restore or just after it, there is one mesh, 
   }
   onTestFinished(async () => {
     await Promise.all(children.map(kill))
-    reserved.release()
+    reserved.free()
   })
   const whoSays = (text: string): Promise<number> =>
     eventually(() => {

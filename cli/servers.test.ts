@@ -26,7 +26,7 @@ async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
 
 async function freeAddresses(count: number): Promise<string[]> {
   const reserved = new ReservedPorts()
-  onTestFinished(() => reserved.release())
+  onTestFinished(() => reserved.free())
   return (await reserved.takeMany(count)).map((port) => `127.0.0.1:${port}`)
 }
 

@@ -454,14 +454,14 @@ test.each([
   const { at, objects } = mesh
   const { logs } = watchWarnings(at)
   await mesh.caughtUp()
-  const release = hangPuts(objects, how === 'hangs' ? /./ : /^$/)
+  const resume = hangPuts(objects, how === 'hangs' ? /./ : /^$/)
   objects.isAway = how === 'refuses'
   await write(mesh, 'a', 1)
   await at.mesh.clock.run(withinMs)
   const warning = expect.stringMatching(`^ARCHIVE_BEHIND the archive memory has nothing after .+${why}`)
   for (const log of logs.values()) expect(log).toEqual([warning])
   await at.mesh.clock.run(60_000)
-  release()
+  resume()
   objects.isAway = false
   await at.mesh.clock.run(15_000)
   for (const log of logs.values())
@@ -476,11 +476,11 @@ test('a long first upload is a warning with its progress', async () => {
   await at.mesh.clock.run(40_000)
   expect([...shown]).toEqual([])
   const objects = new MemoryObjects()
-  const release = hangPuts(objects, /logs/)
+  const resume = hangPuts(objects, /logs/)
   options.archive = { objects, retentionMs: DAY_MS }
   await deploy(at)
   await at.mesh.clock.run(35_000)
-  release()
+  resume()
   await at.mesh.clock.run(15_000)
   expect(logs.get(at.head)).toEqual([
     expect.stringMatching(/^ARCHIVE_BEGINS the first upload to the archive memory is at \d\d? %/),
@@ -524,7 +524,7 @@ test('[writer-ends-with-boot]: an archiver that was frozen for long does not wri
   const { at, objects } = mesh
   const [zero, one] = at.ids as [PeerId, PeerId]
   const put = objects.put.bind(objects)
-  const release = hangPuts(objects, /logs/)
+  const resume = hangPuts(objects, /logs/)
   await write(mesh, 'first', 1)
   await at.mesh.clock.run(3000)
   at.mesh.freeze(zero)
@@ -537,7 +537,7 @@ test('[writer-ends-with-boot]: an archiver that was frozen for long does not wri
   const boot = at.boot(zero)
   at.mesh.thaw(zero)
   await at.mesh.until('it is back', () => at.boot(zero) !== boot && at.mesh.peers.get(zero)!.driver.admitted)
-  release()
+  resume()
   await write(mesh, 'last', 1)
   await mesh.caughtUp()
   expect((await restored(at, await mesh.open(), undefined, 'a')).tokens).toEqual([['first0', 'last0']])
@@ -567,13 +567,13 @@ test('[strays-expire]: what was uploaded without a manifest leaves the archive, 
   const { at, objects } = mesh
   at.mesh.retainedBytes = 0
   await mesh.caughtUp()
-  const release = hangPuts(objects, /manifests/)
+  const resume = hangPuts(objects, /manifests/)
   await write(mesh, 'stray', 3)
   await at.mesh.clock.run(3000)
   const strays = [...objects.objects.keys()].filter((name) => /logs\/\w{64}/.test(name))
   expect(strays).not.toEqual([])
   objects.isAway = true
-  release()
+  resume()
   await write(mesh, 'away', 30)
   for (let n = 0; n < 4; n++) await deploy(at)
   await at.mesh.clock.run(5000)

@@ -536,11 +536,11 @@ describe('[keyed-call-survives-fencing]: a keyed call whose peer is cut off and 
     const { at, begin, hold, reached } = made
     const from = made[caller]
     const step = method === 'order' ? 'put x after 1' : 'put x'
-    const release = hold(step)
+    const resume = hold(step)
     const called = begin(from, how, method, 'x')
     await reached(step)
     const mend = cutPairs(at.mesh.network, around(from, at.ids))
-    release()
+    resume()
     await at.recovered(at.boot(from))
     return { ...made, called, mend }
   }

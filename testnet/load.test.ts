@@ -15,13 +15,13 @@ test('one call per actor at a time; an actor that hangs holds up only its own ca
   const acks: Ack[] = []
   const failures: string[] = []
   const busy = new Set<string>()
-  let release = (): void => {}
+  let resume = (): void => {}
   const call = async (_type: string, name: string): Promise<unknown> => {
     expect(busy.has(name)).toBe(false)
     busy.add(name)
     if (name === 'b')
       await new Promise<void>((resolve) => {
-        release = resolve
+        resume = resolve
       })
     await new Promise((resolve) => setTimeout(resolve, 1))
     busy.delete(name)
@@ -36,7 +36,7 @@ test('one call per actor at a time; an actor that hangs holds up only its own ca
   expect(acks.every((ack) => ack.name === 'a' && ack.by === 'peer')).toBe(true)
   expect(new Set(failures)).toEqual(new Set(['ACTOR_UNAVAILABLE']))
   const stopped = load.stop()
-  release()
+  resume()
   await stopped
   expect(acks.some((ack) => ack.name === 'b')).toBe(true)
   expect(new Set(acks.map((ack) => ack.token)).size).toBe(acks.length)

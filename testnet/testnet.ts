@@ -421,7 +421,7 @@ export class Testnet {
     this.#ended = true
     await Promise.all(this.peers.map((peer) => peer.kill()))
     this.#links?.end()
-    this.#reserved.release()
+    this.#reserved.free()
     this.front?.close()
     this.#keepLogs()
     const own = this.peers.flatMap(({ dir, logFile }) => [dir, logFile])

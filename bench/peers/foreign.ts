@@ -37,7 +37,7 @@ export const freePort = (): Promise<number> =>
 /** Free ports that nobody else gets during the case, even while their servers restart. */
 export function reservePorts(bench: Tools, count: number): Promise<readonly number[]> {
   const ports = new ReservedPorts()
-  bench.teardown(() => ports.release())
+  bench.teardown(() => ports.free())
   return ports.takeMany(count)
 }
 

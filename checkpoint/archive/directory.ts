@@ -173,7 +173,7 @@ export class DirectoryObjects implements ObjectStore {
     const own = `${draft}-claim`
     // Windows renames over no directory, not even an empty one.
     const taken = process.platform === 'win32' ? ['EPERM', ...NOT_EMPTY] : NOT_EMPTY
-    const release = async (drafts: readonly string[]): Promise<void> => {
+    const endClaim = async (drafts: readonly string[]): Promise<void> => {
       for (const held of drafts) await unless(['ENOENT'], rename(join(claim, held), join(this.address, held)))
       await unless(['ENOENT', ...NOT_EMPTY], rmdir(claim))
     }
@@ -182,14 +182,14 @@ export class DirectoryObjects implements ObjectStore {
       await rename(draft, join(own, basename(draft)))
       for (let since = performance.now(); !(await succeeds(taken, rename(own, claim))); await sleep(5)) {
         if (performance.now() - since < CLAIM_MS) continue
-        await release((await unless(['ENOENT'], readdir(claim))) ?? [])
+        await endClaim((await unless(['ENOENT'], readdir(claim))) ?? [])
         since = performance.now()
       }
       if (await exists(path)) return false
       await rename(join(claim, basename(draft)), path)
       return true
     } finally {
-      await release([basename(draft)])
+      await endClaim([basename(draft)])
       await rm(own, { recursive: true, force: true })
     }
   }

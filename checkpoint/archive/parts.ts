@@ -9,9 +9,9 @@
 
 import { createHash } from 'node:crypto'
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
+import { freeBuffer } from '../free-buffer.ts'
 import { decode, encode } from '../records/codec.ts'
 import type { Keyring } from '../records/keyring.ts'
-import { release } from '../release.ts'
 import { bytes, count, type Reader, text, tryRead, tuple } from '../shapes.ts'
 import type { ObjectStore } from './object-store.ts'
 
@@ -33,7 +33,7 @@ const OWN_BUFFER_BYTES = 64 * 1024
 
 /** For a step on the way, which has its buffer to itself. Otherwise most of the time would go to garbage collections. */
 function free({ buffer, length }: Uint8Array): void {
-  if (length >= OWN_BUFFER_BYTES) release(new Uint8Array(buffer))
+  if (length >= OWN_BUFFER_BYTES) freeBuffer(new Uint8Array(buffer))
 }
 
 /** An object of an archive cannot be used. */

@@ -633,7 +633,7 @@ export class ActorLog implements RecordSource {
     this.#first = undefined
     const deltas = this.#journal === journal ? this.#deltas(pending) : this.#newLink(pending, journal) // [snapshot-or-base-first]
     const records = deltas ?? (first && this.#fromFirst(first, pending, journal))
-    first?.copy.release()
+    first?.copy.letGo()
     this.#copies.prune()
     if (records !== undefined) return records
     const kind = pending.some((item) => item.kind === 'release') ? 'release' : 'snapshot'
@@ -726,7 +726,7 @@ export class ActorLog implements RecordSource {
       const copy = this.copy.hold() // [consistent-sliced-snapshot]
       void this.#make(snapshot, { state: copy.state, ...tables }, slicing)
         .catch((error: unknown) => this.#cannotEncode(error))
-        .finally(() => copy.release())
+        .finally(() => copy.letGo())
       return []
     }
     const body = this.#encrypted(head, encodeSnapshot({ state: encode(this.state), ...tables }))
@@ -821,7 +821,7 @@ export class ActorLog implements RecordSource {
     while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.sequence <= sequence) {
       const { copy } = this.#unacknowledged.shift()!
       if (copy === undefined) continue
-      this.#durableCopy?.release()
+      this.#durableCopy?.letGo()
       this.#durableCopy = copy
     }
     if (this.#waiters.length === 0) return

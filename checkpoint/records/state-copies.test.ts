@@ -20,7 +20,7 @@ test('[held-copy-is-immutable]: readers that keep overlapping with writes each s
     readers.push(copies.newest.hold())
     copies.apply(setting(n), undefined, LARGE)
     expect(readers.map((each) => mapOf(each).size)).toEqual([n - 2, n - 1, n].slice(-readers.length))
-    if (readers.length === 3) readers.shift()?.release()
+    if (readers.length === 3) readers.shift()?.letGo()
     if (n >= 10) maps.add(mapOf(copies.newest))
   }
   expect(maps.size).toBe(4)
@@ -42,7 +42,7 @@ test('[copy-on-write]: a copy that catches up does not change what it has shared
   const withOwnMap = copies.newest.hold()
   copies.apply(encode([KEYS, [], 'added', [VALUE, 1]]), undefined, LARGE)
   const held = copies.newest.hold()
-  withOwnMap.release()
+  withOwnMap.letGo()
   copies.apply(setting(2), undefined, LARGE)
   expect(copies.newest).toBe(withOwnMap)
   expect([mapOf(held).size, mapOf(copies.newest).size]).toEqual([1, 2])
@@ -63,7 +63,7 @@ test('[copy-on-write]: a fork that lags behind has its own state, and neither of
   // A reader comes and goes, and leaves one copy. That still shares with the fork.
   const reader = copies.newest.hold()
   copies.apply(setting(50), undefined, 0)
-  reader.release()
+  reader.letGo()
   copies.apply(setting(51), undefined, 0)
   copies.apply(encode([KEYS, [], 'other', [KEYS, [], 'a', [VALUE, 1]]]), undefined, 0)
   expect(other).toEqual({})

@@ -19,9 +19,9 @@ const PATCH_WORK_BYTES = 1000
 /** The state after some record. The next record mutates it, unless it is held. */
 export interface StateCopy {
   readonly state: object
-  /** Keeps `state` as it is, until a {@link release} for each hold. */
+  /** Keeps `state` as it is, until a {@link letGo} for each hold. */
   hold(): StateCopy
-  release(): void
+  letGo(): void
 }
 
 class Copy implements StateCopy {
@@ -42,7 +42,7 @@ class Copy implements StateCopy {
     return this
   }
 
-  release(): void {
+  letGo(): void {
     this.holders--
   }
 

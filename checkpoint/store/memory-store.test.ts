@@ -28,7 +28,7 @@ describeLogStore('memory store', {
   },
 })
 
-/** A schedule that the test controls: each operation waits until the test releases it. */
+/** A schedule that the test controls: each operation waits until the test resumes it. */
 function heldBack() {
   const waiting: { operation: MemoryOperation; done: () => void }[] = []
   let holding = false
@@ -41,7 +41,7 @@ function heldBack() {
     hold: () => {
       holding = true
     },
-    release: () => {
+    resume: () => {
       holding = false
       for (const { done } of waiting.splice(0)) done()
     },
@@ -104,7 +104,7 @@ describe('memory disk: crashes', () => {
       await settled(append)
       expect(control.waiting.map(({ operation }) => operation)).toEqual(['append'])
       disk.crash({ loseUnsynced: false, keepInFlight })
-      control.release()
+      control.resume()
       expect(await settled(append)).toBe('pending')
       expect(await (await openMemoryStore({ disk, random })).length(log)).toBe(keepInFlight ? 1 : 0)
     }
@@ -136,12 +136,12 @@ describe('memory disk: crashes', () => {
     const first = store.sync()
     await settled(first)
     const later = [store.sync(), store.sync(), store.sync()]
-    control.release()
+    control.resume()
     control.hold()
     await first
     await settled(Promise.all(later))
     expect(control.waiting.length).toBe(1)
-    control.release()
+    control.resume()
     await Promise.all(later)
   })
 

@@ -20,8 +20,8 @@ import { type FileHandle, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
+import { freeBuffer } from '../free-buffer.ts'
 import type { LogKey } from '../mesh-types.ts'
-import { release } from '../release.ts'
 import { codeOf, DamagedCopyError } from './errors.ts'
 import { openFile, renameWhenFree, syncDirectory, syncFile, writeAll } from './files.ts'
 import {
@@ -231,7 +231,7 @@ export class SegmentFile {
         await writeAll(file, entries, this.#length * ENTRY_BYTES)
       }),
     )
-    release(data)
+    freeBuffer(data)
     this.#head = { length: tree.length, roots: tree.roots, signature }
     this.#length = tree.length
     this.#bytes += at - seam
@@ -371,7 +371,7 @@ export class SegmentFile {
           signature: bytes.subarray(-SIGNATURE_BYTES),
         }
       }
-      release(data)
+      freeBuffer(data)
     }
   }
 

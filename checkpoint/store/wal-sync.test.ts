@@ -14,7 +14,7 @@ class RememberingDisk implements WalDisk {
   syncDirectory = async () => {
     this.done.push('directory')
   }
-  release = async () => {}
+  close = async () => {}
 }
 
 function setUp(files: readonly string[], current: number) {

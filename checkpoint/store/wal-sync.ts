@@ -20,7 +20,7 @@ export interface WalDisk {
   sync(path: string): Promise<boolean>
   syncDirectory(directory: string): Promise<void>
   /** The file needs no more syncs. While it is held open, a deleted file keeps its space. */
-  release(path: string): Promise<void>
+  close(path: string): Promise<void>
 }
 
 export class WalSync {
@@ -44,7 +44,7 @@ export class WalSync {
     }
     if (current !== this.#from) {
       await this.#disk.syncDirectory(this.#directory) // [sync-wal-directory]
-      if (this.#from >= 0) await this.#disk.release(this.#path(this.#from))
+      if (this.#from >= 0) await this.#disk.close(this.#path(this.#from))
       this.#from = current
     }
   }
@@ -57,13 +57,13 @@ export class WalSync {
       .sort((a, b) => a - b)
     for (const number of numbers) {
       await this.#disk.sync(this.#path(number))
-      await this.#disk.release(this.#path(number))
+      await this.#disk.close(this.#path(number))
     }
   }
 
   /** A later sync begins anew, so the directory may have another database by then. */
   async close(): Promise<void> {
-    if (this.#from >= 0) await this.#disk.release(this.#path(this.#from))
+    if (this.#from >= 0) await this.#disk.close(this.#path(this.#from))
     this.#from = -1
   }
 
@@ -97,7 +97,7 @@ export class RealWalDisk implements WalDisk {
     return syncDirectory(directory)
   }
 
-  async release(path: string): Promise<void> {
+  async close(path: string): Promise<void> {
     const handle = this.#open.get(path)
     this.#open.delete(path)
     await handle?.close()

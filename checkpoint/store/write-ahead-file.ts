@@ -112,7 +112,7 @@ export class WriteAheadFile {
   }
 
   async close(): Promise<void> {
-    await this.#disk.release(this.#path)
+    await this.#disk.close(this.#path)
     await this.#file.close()
   }
 }

@@ -25,7 +25,7 @@ interface Started {
 }
 
 /** Has clients take their next requests elsewhere. */
-async function release(server: Server): Promise<void> {
+async function sendClientsAway(server: Server): Promise<void> {
   // A listener of the server would not see the requests of an attached gateway.
   const onStart = (message: unknown): void => {
     const started = message as Started
@@ -41,7 +41,7 @@ async function release(server: Server): Promise<void> {
 
 /** Accepts no more connections, and resolves when the running requests have their answers. */
 export async function closeServer(server: Server): Promise<void> {
-  await release(server)
+  await sendClientsAway(server)
   await closeWhenIdle(server)
 }
 
@@ -75,7 +75,7 @@ export class AppRequests {
     // A framework closes its server at the same signal, and would skip its own last steps if that failed.
     await setImmediate()
     const open = [...this.#servers].filter(({ listening }) => listening)
-    await Promise.all(open.map(release))
+    await Promise.all(open.map(sendClientsAway))
     for (const server of open) void closeWhenIdle(server)
     do await sleep(IDLE_POLL_MS)
     while (this.#running > 0)

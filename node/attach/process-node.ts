@@ -202,7 +202,7 @@ class ProcessNode {
   async #finish(): Promise<void> {
     this.#forwarder.close()
     await realPause() // Event streams pass the end of their watches on, before an app closes its server or exits.
-    await this.#forTenancy.lock.release()
+    await this.#forTenancy.lock.unlock()
     for (const stop of this.#stops.splice(0)) stop()
     this.#closed.resolve()
   }

@@ -291,7 +291,7 @@ export class Tenancy {
       this.#pages = void this.#pages?.close()
       this.#place = holder.successors
       await holder.close(async () =>
-        this.#end === 'reload' || !this.#hasStarted ? undefined : lock.release(),
+        this.#end === 'reload' || !this.#hasStarted ? undefined : lock.unlock(),
       )
     }
   }

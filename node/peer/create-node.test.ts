@@ -256,7 +256,7 @@ test('all peers return at other addresses, and each knows the new address of onl
 
 function freePort(): Promise<number> {
   const reserved = new ReservedPorts()
-  onTestFinished(() => reserved.release())
+  onTestFinished(() => reserved.free())
   return reserved.take()
 }
 

@@ -40,7 +40,7 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((node) => node.close()))
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
   logged.length = 0
-  reserved.release()
+  reserved.free()
 })
 
 function tempDir(): string {

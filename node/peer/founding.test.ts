@@ -18,7 +18,7 @@ async function group(size: number) {
   const open: MeshNode[] = []
   onTestFinished(async () => {
     await Promise.all(open.map((node) => node.close()))
-    reserved.release()
+    reserved.free()
     rmSync(root, { recursive: true, force: true })
   })
   const start = async (index: number, listed: number, options: Partial<NodeOptions> = {}) => {

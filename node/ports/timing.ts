@@ -117,7 +117,7 @@ export class Sweep {
   }
 }
 
-/** A rate limiter: releases at most `perTurn` waiters per interval. A late turn does not catch up. */
+/** A rate limiter: wakes at most `perTurn` waiters per interval. A late turn does not catch up. */
 export class Pace {
   readonly #clock: Clock
   readonly #perTurn: number

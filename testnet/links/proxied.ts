@@ -85,7 +85,7 @@ export class ProxiedLinks extends TestnetLinks {
   end(): void {
     for (const target of this.#targets) target.end()
     for (const row of this.#proxies) for (const proxy of row) proxy?.end()
-    this.#reserved.release()
+    this.#reserved.free()
   }
 
   #between(a: number, b: number): readonly LinkProxy[] {

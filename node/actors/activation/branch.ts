@@ -155,7 +155,7 @@ export class Branch {
   #watch(pause: Backoff, until: number): void {
     const { clock, isGone } = this.#parts.services
     this.#timer = clock.setTimer(pause.next(), () => {
-      if (isGone(this.attempt.by) || clock.now() >= until) return this.release()
+      if (isGone(this.attempt.by) || clock.now() >= until) return this.abortUnlessPrepared()
       this.#watch(pause, until)
       const [oldest] = this.#parts.jobs.joining.filter(({ frame }) => !this.has(frame))
       this.#askCoordinator(oldest !== undefined && this.#yieldsTo(oldest))
@@ -169,12 +169,12 @@ export class Branch {
 
   #askCoordinator(wound: boolean): void {
     void this.#parts.services.coordinator.steps.isRunning(this.attempt, wound).then((isRunning) => {
-      if (!isRunning) this.release()
+      if (!isRunning) this.abortUnlessPrepared()
     })
   }
 
   /** [open-branch-may-end] */
-  release(): void {
+  abortUnlessPrepared(): void {
     if (this.#phase !== 'prepared') this.abort() // [prepared-never-expires]
   }
 
@@ -316,7 +316,7 @@ export class Branch {
       return this.#claiming
     }
     if (step.kind === 'prepare') this.#prepare(step.primary)
-    else this.release()
+    else this.abortUnlessPrepared()
     const { log, gate } = this.#parts
     // A record proves by itself that this peer was still the owner.
     const proof = step.kind === 'prepare' ? log.whenDurable(log.sequence) : gate.confirmed(log.sequence)

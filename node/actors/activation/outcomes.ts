@@ -84,7 +84,7 @@ export class Outcomes {
     if (kind === 'commit' || kind === 'abort' || kind === 'release') {
       const isPrepared = kind !== 'release' && taskQueue?.prepared?.attempt === attempt
       if (isPrepared) this.#resolve(kind === 'commit')
-      else branch?.release()
+      else branch?.abortUnlessPrepared()
       // A deposed owner may never have seen the prepared entry [decision-stays-until-applied].
       if (kind === 'commit') await (isPrepared ? log.now!.whenDurable(log.now!.sequence) : log.confirmed())
       return YES

@@ -99,7 +99,7 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
   return new Promise<boolean>((resolve, reject) => {
     cancellation.listen(() => resolve(false))
     outcome.then((ended) => resolve(!cancellation.isCancelled && take(ended))).catch(reject)
-  }).finally(() => base.copy.release())
+  }).finally(() => base.copy.letGo())
 }
 
 /** All that leaves a method passes its gate, except for the reads that inputs answer. */

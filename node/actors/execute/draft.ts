@@ -110,7 +110,7 @@ export class Draft implements CallState, Whole {
   /** Later uses of any of its views throw. */
   discard(): void {
     this.shield.lift()
-    if (!this.isOver) this.#base.release()
+    if (!this.isOver) this.#base.letGo()
     this.isOver = true
   }
 }

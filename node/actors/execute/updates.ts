@@ -76,7 +76,7 @@ export class Updates {
   changed(newest: StateCopy): void {
     this.#newest = newest
     if (this.#batch?.updates.length !== 0) return
-    this.#batch.held.release()
+    this.#batch.held.letGo()
     this.#batch = undefined
   }
 
@@ -120,7 +120,7 @@ export class Updates {
     }
     // The next updates may come before the record of these.
     this.#begin(now.newest.state)
-    held.release()
+    held.letGo()
     return errors
   }
 

@@ -54,7 +54,7 @@ export class EarlyCalls {
   }
 
   /** Routes every held call again. Calls that are still early are held again. */
-  release(again: (frame: CallFrame, reply: Reply) => void): void {
+  reroute(again: (frame: CallFrame, reply: Reply) => void): void {
     const calls = this.#calls
     this.#calls = new Map()
     this.#bytes = 0

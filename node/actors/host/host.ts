@@ -489,7 +489,7 @@ export class Host {
   }
 
   registryChanged(): void {
-    this.#early.release((frame, reply) => this.receive(frame, reply))
+    this.#early.reroute((frame, reply) => this.receive(frame, reply))
     this.#scan.ask()
   }
 
@@ -580,7 +580,7 @@ export class Host {
     this.#residents.stop(answer, error)
     this.#standIns.stop(answer)
     this.#init.watches.check()
-    this.#early.release((_frame, reply) => reply(answer))
+    this.#early.reroute((_frame, reply) => reply(answer))
   }
 
   /** The calls of the actor, and those of its stand-ins. */

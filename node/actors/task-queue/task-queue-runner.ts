@@ -120,7 +120,7 @@ export class TaskQueueRunner {
     if (note) this.ring()
   }
 
-  /** Call it before the record that creates the actor. Releases the tasks of `onActivate` ([first-success-creates]). */
+  /** Call it before the record that creates the actor. Unblocks the tasks of `onActivate` ([first-success-creates]). */
   created(): void {
     const { log } = this.#init
     const held = Array.from(log.taskQueue.sends(), (send): TaskQueueChange => ['send', ...sendLine(send)])
@@ -272,9 +272,9 @@ export class TaskQueueRunner {
       else if (change[0] === 'begun' || change[0] === 'entered') this.#neededNumbers.openRun(change[2])
       else if (change[0] === 'step' && change[2].n > 0) this.#neededNumbers.openRun(change[2].n)
     }
-    const released = this.#isHeld ? [] : changes
+    const runnable = this.#isHeld ? [] : changes
     void log.whenDurable(log.sequence).then(
-      () => this.#acknowledged(released, closing),
+      () => this.#acknowledged(runnable, closing),
       () => {}, // the actor has ended here
     )
     if (isEnding(log)) this.#end()

@@ -138,7 +138,7 @@ export class Feed implements Query {
     const result = isEncoded ? decodeUser(done.result, this.#limits.makeRef) : done.value
     const value = this.depth ? ({ value: result, isAbsent: this.#isAbsent } satisfies InputValue) : result
     const edition = this.#editionOf(value)
-    this.release()
+    this.letGo()
     if (!isEncoded) this.#returned = { value, copy: copy.hold(), record }
     this.#reads = done.reads
     if (edition !== this.#edition) this.newest = { edition, record }
@@ -148,7 +148,7 @@ export class Feed implements Query {
   /** The method has thrown. For the input of a live query, that is a value [input-outlasts-errors]. */
   threw(error: ErrorFrame, record: number): void {
     if (!this.depth) return this.fail(error, record)
-    this.release()
+    this.letGo()
     this.#reads = undefined
     this.newest = { edition: new Edition({ value: { error } satisfies InputValue }), record }
     this.#measure(encode(error))
@@ -157,20 +157,20 @@ export class Feed implements Query {
 
   /** Ends its watches. */
   fail(error: ErrorFrame, record: number): void {
-    this.release()
+    this.letGo()
     this.#reads = undefined
     this.newest = { error, record }
   }
 
   /** Lets go of the actor's state. */
-  release(): void {
-    this.#returned?.copy.release()
+  letGo(): void {
+    this.#returned?.copy.letGo()
     this.#returned = undefined
   }
 
   /** Lets go of the value, too. */
   forget(): void {
-    this.release()
+    this.letGo()
     this.#reads = undefined
     this.#edition?.forget()
     this.bytes = 0

@@ -250,7 +250,7 @@ export class LiveQuery {
     const [missed, ranMs] = [this.#missed!, reading.end()]
     this.#missed = undefined
     this.#reading = undefined
-    if (this.#phase === 'stopped') feed.release()
+    if (this.#phase === 'stopped') feed.letGo()
     this.#dropUnless((key) => reading.outcomes.has(key)) // [only-read-inputs-count]
     this.#pay(ranMs)
     // [passes-are-throttled]. A slow method leaves at least as much time as it takes.

@@ -230,7 +230,7 @@ export class WatchedActor {
       this.#stale.delete(feed)
       this.#queries.get(feed)?.stop()
       this.#queries.delete(feed)
-      feed.release()
+      feed.letGo()
     }
     if (this.attendance.delete(stream)) this.#changing().addPresence()
     this.#init.ended(stream)
@@ -483,7 +483,7 @@ export class WatchedActor {
     this.#stale.clear()
     const records = [...new Set(skipped.map(({ heldRecord = 0 }) => heldRecord))].sort((a, b) => b - a)
     const oldest = records[MOST_OLD_STATES - 1] ?? 0
-    for (const feed of skipped) if ((feed.heldRecord ?? 0) < oldest) feed.release()
+    for (const feed of skipped) if ((feed.heldRecord ?? 0) < oldest) feed.letGo()
     return { feeds, charged }
   }
 
@@ -508,7 +508,7 @@ export class WatchedActor {
           const query = feed.hasFailed ? undefined : this.#queries.get(feed)
           const hasRun = query === undefined || (await query.runInPass(run, whenDurable))
           if (!this.#streams.has(feed))
-            feed.release() // Its last watcher has left meanwhile.
+            feed.letGo() // Its last watcher has left meanwhile.
           else if (!hasRun) return
           else if (!query?.isDetached) ran.push(feed)
         }

@@ -110,7 +110,7 @@ class WorkerExecutor implements Executor {
       piece = pieces?.next()
       if (piece?.done !== true) await this.#pause()
     }
-    copy.release()
+    copy.letGo()
     this.check()
     const taken = this.#take()
     this.#post({ t: 'begin', sequence, isInitial, fields })

@@ -7,7 +7,7 @@
 // - [bounded-lane-buffer] Each lane has a limit for buffered bytes, whatever the headers say.
 // - [violation-stops-reading] After the first violation nothing more is read.
 
-import { release } from '../../../checkpoint/release.ts'
+import { freeBuffer } from '../../../checkpoint/free-buffer.ts'
 import { CHUNK_BYTES, MAX_FRAME_BYTES, MAX_HANDSHAKE_BYTES } from './limits.ts'
 
 /** Lanes in order of urgency. Within a lane frames keep their order. */
@@ -113,7 +113,7 @@ export class ChunkReader {
     this.#sizes[lane] = 0
     // A frame in one piece needs no copy. It keeps its packet in memory, which has 64 KiB at most.
     const payload = parts.length === 1 ? parts.pop()! : plainView(Buffer.concat(parts), 0, size)
-    for (const part of parts.splice(0)) release(part)
+    for (const part of parts.splice(0)) freeBuffer(part)
     this.#onFrame(lane, payload)
   }
 }

@@ -202,7 +202,7 @@ describe('a lost peer', () => {
   it('that stopped is reported as refused, and found again when it returns on the same port', async () => {
     const identity = await createIdentity()
     const reserved = new ReservedPorts()
-    onTestFinished(() => reserved.release())
+    onTestFinished(() => reserved.free())
     const listen = [`127.0.0.1:${await reserved.take()}`]
     const [a, b] = [await peers.start(), await peers.start({ identity, listen })]
     a.want(b)

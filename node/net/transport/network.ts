@@ -510,7 +510,7 @@ export class LibP2pNetwork implements Network {
   }
 
   #closed(link: Link, end: StreamEnd, replacedBy: Link | undefined): void {
-    this.#circuits.release(link.connection)
+    this.#circuits.unreserve(link.connection)
     const abandoned = replacedBy?.connection !== link.connection
     if (abandoned) this.#gossip.dismiss(link.connection)
     this.#options.logger?.debug({ boot: link.boot, name: link.remote.name, end }, 'link closed')

@@ -39,7 +39,7 @@ export class HolderLock {
     }
   }
 
-  async release(): Promise<void> {
+  async unlock(): Promise<void> {
     const lock = this.#lock
     this.#lock = undefined
     await lock?.close()

@@ -19,7 +19,7 @@ test.each([
 
 test('a full disk shows in the status, the metrics, the readiness and the answer of a gateway', async () => {
   const ports = new ReservedPorts()
-  onTestFinished(() => ports.release())
+  onTestFinished(() => ports.free())
   const metrics = `127.0.0.1:${await ports.take()}`
   const node = await createNode({
     dataDir: await temporaryDirectory(),

@@ -12,7 +12,7 @@ const HOST = '127.0.0.1'
 export class ReservedPorts {
   readonly #sockets: Socket[] = []
 
-  /** A free port, which stays reserved until {@link release} or the end of this process. */
+  /** A free port, which stays reserved until {@link free} or the end of this process. */
   async take(): Promise<number> {
     const server = createServer().listen(0, HOST)
     try {
@@ -21,7 +21,7 @@ export class ReservedPorts {
       const own = this.#hold(connect(port, HOST))
       await new Promise((resolve, reject) => {
         own.once('error', reject)
-        own.once('close', () => reject(new Error('the port was released before it was reserved')))
+        own.once('close', () => reject(new Error('the port was freed before it was reserved')))
         server.on('connection', (socket) => {
           // Another process may still be dialling the last owner of the port.
           if (socket.remotePort === own.localPort) resolve(this.#hold(socket))
@@ -38,7 +38,7 @@ export class ReservedPorts {
     return Promise.all(Array.from({ length: count }, () => this.take()))
   }
 
-  release(): void {
+  free(): void {
     for (const socket of this.#sockets.splice(0)) socket.destroy()
   }
 

@@ -323,15 +323,15 @@ export class Budget {
   /** [answers-are-reserved]. Returns the function to call when the answer is paid. */
   reserve(bytes: number, expected?: Expected): () => void {
     let isReserved = true
-    const release = (): void => {
+    const free = (): void => {
       clearTimeout(timer)
       if (expected !== undefined) expected.costlyUntil ??= 0
       if (isReserved) this.#countReservation(bytes, -1)
       isReserved = false
     }
-    const timer = setTimeout(release, RESERVED_MS)
+    const timer = setTimeout(free, RESERVED_MS)
     this.#countReservation(bytes, 1)
-    return release
+    return free
   }
 
   #countReservation(bytes: number, sign: 1 | -1): void {

@@ -378,12 +378,12 @@ export class ClientConnection {
     this.#unsent.delete(held)
     held.twin?.close()
     held.presence?.end()
-    const release = (): void => {
+    const free = (): void => {
       held.leave()
       held.visit.answered()
       held.watch?.close()
     }
-    if (held.watch === undefined || held.sent !== undefined) release()
-    else held.watch.fresh().then(release, release) // [first-run-is-paid]
+    if (held.watch === undefined || held.sent !== undefined) free()
+    else held.watch.fresh().then(free, free) // [first-run-is-paid]
   }
 }

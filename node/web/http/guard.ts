@@ -61,7 +61,7 @@ export interface Asked {
   readonly budget: Budget
   readonly wish: Wish
   readonly encoding: Encoding
-  readonly visit: { whenAnswered(release: () => void): void; changedNothing(): void }
+  readonly visit: { whenAnswered(free: () => void): void; changedNothing(): void }
 }
 
 /** A request that has passed all checks. */

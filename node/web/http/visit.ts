@@ -11,7 +11,7 @@ export class Visit {
   readonly #guard: Guard
   readonly #transport: GatewayAnswered['transport']
   readonly #startedAt = performance.now()
-  readonly #releases: (() => void)[] = []
+  readonly #toFree: (() => void)[] = []
   #wish: Wish | undefined
   #span: RunSpan | undefined
   #executed: Executed = 'no'
@@ -41,15 +41,15 @@ export class Visit {
   }
 
   /** For what counts in a budget until the answer, even if the client leaves before. */
-  whenAnswered(release: () => void): void {
-    this.#releases.push(release)
+  whenAnswered(free: () => void): void {
+    this.#toFree.push(free)
   }
 
   /** Only the first answer counts: a watch may fail hours later. */
   answered(problem?: Problem): void {
     if (this.#isAnswered) return
     this.#isAnswered = true
-    for (const release of this.#releases.splice(0)) release()
+    for (const free of this.#toFree.splice(0)) free()
     const status = problem?.status ?? 200
     this.#span?.end(problem && String(status))
     if (!gatewayAnswered.hasSubscribers) return

@@ -81,7 +81,7 @@ export class Circuits {
   }
 
   /** Its link has closed. Circuits end with the connection. */
-  release({ remotePeer }: Connection): void {
+  unreserve({ remotePeer }: Connection): void {
     this.#relay?.reservations.delete(remotePeer)
   }
 }

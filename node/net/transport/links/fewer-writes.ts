@@ -8,7 +8,7 @@
 // Without either, a small message takes at least 1.4 times the processor time.
 
 import type { ConnectionEncrypter, MessageStream, Stream } from '@libp2p/interface'
-import { release } from '../../../../checkpoint/release.ts'
+import { freeBuffer } from '../../../../checkpoint/free-buffer.ts'
 
 /** Makes an encrypter pass on each encrypted frame in one piece [one-write-per-frame]. */
 export function inOnePiece<Encrypter extends ConnectionEncrypter>(encrypter: Encrypter): Encrypter {
@@ -23,7 +23,7 @@ function joining(stream: MessageStream): MessageStream {
   stream.send = (data) => {
     const whole = data.subarray()
     // The encrypter has made these packets for this one write.
-    if (!ArrayBuffer.isView(data)) for (const part of data) if (part.buffer !== whole.buffer) release(part)
+    if (!ArrayBuffer.isView(data)) for (const part of data) if (part.buffer !== whole.buffer) freeBuffer(part)
     return send.call(stream, whole)
   }
   return stream

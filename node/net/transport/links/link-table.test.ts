@@ -53,9 +53,9 @@ const table = (): { links: LinkTable; story: string[]; activate: (link: FakeLink
 describe('link table', () => {
   it('accepts the first stream, and refuses a second one of the same boot while the first answers: [one-link-per-peer]', async () => {
     const { links, activate, story } = table()
-    const release = await links.decide(peer, introduction(0))
+    const unlock = await links.decide(peer, introduction(0))
     activate(new FakeLink(0))
-    release?.()
+    unlock?.()
     expect(await links.decide(peer, introduction(0))).toBeUndefined()
     expect(story).toEqual(['opened 0'])
   })
@@ -65,10 +65,10 @@ describe('link table', () => {
     activate(new FakeLink(0, false))
     ;(await links.decide(peer, introduction(0)))?.()
     activate(new FakeLink(0))
-    const release = await links.decide(peer, introduction(1))
-    expect(release).toBeDefined()
+    const unlock = await links.decide(peer, introduction(1))
+    expect(unlock).toBeDefined()
     activate(new FakeLink(1))
-    release?.()
+    unlock?.()
     expect(story).toEqual(['opened 0', 'closed 0', 'opened 0', 'closed 0', 'opened 1'])
   })
 
@@ -76,9 +76,9 @@ describe('link table', () => {
     const { links, activate } = table()
     const first = await links.decide(peer, introduction(0))
     let decided = false
-    const second = links.decide(peer, introduction(0)).then((release) => {
+    const second = links.decide(peer, introduction(0)).then((unlock) => {
       decided = true
-      return release
+      return unlock
     })
     await new Promise((resolve) => setTimeout(resolve, 10))
     expect(decided).toBe(false)

@@ -5,7 +5,7 @@
 //   answers, so that one of two simultaneous dials wins.
 // - [close-before-next-open] `closed` is called once for every link that was `opened`, before the next link of that
 //   peer is. Otherwise the end of an old link is mistaken for that of the new one.
-// - [serial-link-decisions] Decisions about one peer follow each other: from `decide` until its release, nobody else
+// - [serial-link-decisions] Decisions about one peer follow each other: from `decide` until it unlocks, nobody else
 //   decides. Otherwise two streams both win.
 // - [new-boot-new-links] A new boot of this peer has none of the earlier links. Their streams stay open until others
 //   replace them, because the other side would take the end of a stream for the end of its connection.
@@ -63,14 +63,14 @@ export class LinkTable {
       await other // [serial-link-decisions]
     const mine = Promise.withResolvers<void>()
     this.#deciding.set(peer, mine.promise)
-    const release = (): void => {
+    const unlock = (): void => {
       if (this.#deciding.get(peer) === mine.promise) this.#deciding.delete(peer)
       mine.resolve()
     }
     const link = this.asGoodAs(peer, isRelayed)
     const same = link !== undefined && link.boot === remote.boot && link.localBoot === this.#events.boot()
-    if (!same || !(await link.verify(VERIFY_TIMEOUT_MS))) return release // [one-link-per-peer]
-    release()
+    if (!same || !(await link.verify(VERIFY_TIMEOUT_MS))) return unlock // [one-link-per-peer]
+    unlock()
     return undefined
   }
 

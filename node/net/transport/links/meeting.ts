@@ -223,7 +223,7 @@ export class Meeting {
     if (this.#stopped) framed.close({ kind: 'local', detail: 'this peer is stopping' })
     this.#shaking.set(framed, connection)
     const localBoot = this.#init.boot()
-    let release: (() => void) | undefined
+    let unlock: (() => void) | undefined
     const side = {
       self,
       remote: peer,
@@ -236,8 +236,8 @@ export class Meeting {
       },
       usedFeatures: this.#init.usedFeatures,
       decide: async (remote: Introduction) => {
-        release = await links.decide(peer, remote, isCircuit(connection.remoteAddr))
-        return release !== undefined
+        unlock = await links.decide(peer, remote, isCircuit(connection.remoteAddr))
+        return unlock !== undefined
       },
     }
     const verdict = await shake(framed, role, side, timeoutMs)
@@ -260,7 +260,7 @@ export class Meeting {
       this.#farewells.add(farewell)
       void farewell.then(() => this.#farewells.delete(farewell))
     }
-    release?.()
+    unlock?.()
     if (verdict.kind === 'failed') this.#init.debug(`handshake with ${peer}: ${verdict.detail}`)
     if (verdict.kind === 'refused') {
       if (verdict.code === 'EXPELLED' && verdict.by === 'them') this.#init.trust.expelledBy(peer)

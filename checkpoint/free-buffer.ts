@@ -6,6 +6,6 @@
 const LEAST_BYTES = 16 * 1024
 
 /** Frees these bytes if they are large, and a buffer of their own. All views of it are empty afterwards. */
-export function release({ buffer, byteLength }: Uint8Array): void {
+export function freeBuffer({ buffer, byteLength }: Uint8Array): void {
   if (byteLength >= LEAST_BYTES && byteLength === buffer.byteLength) (buffer as ArrayBuffer).transfer(0)
 }
