@@ -13,9 +13,9 @@
 //   asks for it. So no caller waits for a record that is never written.
 // - [consistent-sliced-snapshot] A snapshot that is made in slices is still consistent: changes that come meanwhile
 //   follow it as deltas. Otherwise they are lost, or applied twice.
-// - [hand-over-is-last] A hand-over record is the last record, from which the next owner continues. A later request for a snapshot
-//   only waits for the hand-over record, because the next owner reuses higher sequence numbers. A hand-over record that is written again
-//   completes only with its last write, for the same reason.
+// - [hand-over-is-last] A hand-over record is the last record, from which the next owner continues. A later request for a
+//   snapshot only waits for the hand-over record, because the next owner reuses higher sequence numbers. A hand-over
+//   record that is written again completes only with its last write, for the same reason.
 // - [record-uses-current-key] A record has the key that is in use when it goes into a journal. A snapshot that was
 //   begun in slices under another key is made again.
 // - [prepared-state-stays] A patch fits only the state that it was made on. So while a transaction is prepared, only the

@@ -41,7 +41,10 @@ export interface RecordSource {
    * formed.
    */
   take(journal: LogKey): readonly EncodedRecord[]
-  /** The records of one `take`, up to this sequence, are acknowledged. They span `blocks` up to `blockNumber`, which has that size. */
+  /**
+   * The records of one `take`, up to this sequence, are acknowledged. They span `blocks` up to `blockNumber`, which has
+   * that size.
+   */
   acknowledged(
     sequence: number,
     journal: LogKey,

@@ -607,7 +607,10 @@ export class Runtime {
     await this.#until(() => !this.#hosting.host.isRunning, withinMs)
   }
 
-  /** Ends the actors here gracefully, within a few seconds. The registry keeps them at this host. Must be followed by `close`. */
+  /**
+   * Ends the actors here gracefully, within a few seconds. The registry keeps them at this host. Must be followed by
+   * `close`.
+   */
   async finish(reason: DeactivateReason): Promise<void> {
     this.consumers.stop()
     if (!this.#closed) await this.#hosting.host.close(reason)

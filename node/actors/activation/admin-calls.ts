@@ -1,4 +1,5 @@
-// Admin calls restart, delete, restore or import an actor. They need only its log, so they work although the actor cannot start.
+// Admin calls restart, delete, restore or import an actor. They need only its log, so they work although the actor cannot
+// start.
 //
 // - [admin-call-is-a-record] An admin call is one record, with its entry in the table of calls. It stays in the mailbox, and is
 //   answered from that table once all that follows from the record is done. So it takes effect once, under any owner.

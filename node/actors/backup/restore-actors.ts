@@ -1,6 +1,6 @@
 // Takes a range of actors back to a time, while the mesh runs. It compares two moments, that one and the present, and gives
-// each actor that differs its earlier state as a new record (activation/admin-calls.ts). So the present is a moment to go back to,
-// and a restore that was cut short is simply made again.
+// each actor that differs its earlier state as a new record (activation/admin-calls.ts). So the present is a moment to go
+// back to, and a restore that was cut short is simply made again.
 //
 // Ada has sent Bob five coins, and the moment is between the two records:
 //

@@ -3,9 +3,9 @@
 //
 // Each answer is undefined if this store lacks blocks that it would depend on.
 //
-// - [replicas-inventory-ahead] A replica inventories the open journals of hosts with many actors while they grow. So it can take
-//   over their shards at once. Such journals become cold segments, and would be inventoried then anyway. So it does
-//   in a mesh with so much data that its journals have grown.
+// - [replicas-inventory-ahead] A replica inventories the open journals of hosts with many actors while they grow. So it
+//   can take over their shards at once. Such journals become cold segments, and would be inventoried then anyway. So it
+//   does in a mesh with so much data that its journals have grown.
 // - [awaited-inventory-does-not-rest] Inventorying is background work, except while a call or an alarm may be waiting for it.
 //   Memory waits for it, too, if a cold segment has very many names: they leave memory only when they are on disk.
 

@@ -156,7 +156,10 @@ export class HistoryReader {
     })
   }
 
-  /** Finds the newest state by the inventories, as a new owner would. Undefined if the name has another incarnation, or none. */
+  /**
+   * Finds the newest state by the inventories, as a new owner would. Undefined if the name has another incarnation, or
+   * none.
+   */
   async #lookUp(
     entry: ActorEntry,
     makeRef: MakeRef,
