@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { get } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pino } from 'pino'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { MeshNode } from '../../api/node.ts'
@@ -58,7 +59,7 @@ let node: MeshNode
 const changes: string[] = []
 
 beforeAll(async () => {
-  const logger = { warn: (text: string) => void changes.push(text) }
+  const logger = pino({ level: 'warn' }, { write: (line) => void changes.push(JSON.parse(line).msg) })
   node = await createNode({
     dataDir: join(directory, 'data'),
     name: 'berlin',
@@ -67,7 +68,7 @@ beforeAll(async () => {
     actors: { Note, Brittle },
     consumers: { search: { actor: 'Note', reset() {}, handle() {} } },
     dashboard: true,
-    logger: { ...logger, debug: () => {}, info: () => {}, error: () => {}, fatal: () => {} } as never,
+    logger,
   })
   await node.actor(Note, 'a').write('first')
   await node.actor(Note, 'b').write('<b>bold</b>')
@@ -183,7 +184,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await writes.nth(1).click()
     await page.getByRole('button', { name: 'Rewind' }).click()
     await see('Give Note/a its state of record')
-    expect(changes.filter((text) => text.includes('rewind'))).toEqual([])
+    expect(changes.filter((text) => text.includes('rewind to'))).toEqual([])
     await page.getByRole('button', { name: 'Yes' }).click()
     await see('rewound to')
     await see('text: "first"')
@@ -191,7 +192,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
       /call write of Note\/a.*rewind to record \d+ of Note\/a, asked from 127\.0\.0\.1/,
     )
     expect(changes.filter((text) => text.includes('call write'))).toHaveLength(1)
-    expect(changes.join()).not.toContain('second')
+    expect(changes.join()).not.toMatch(/\bsecond\b/)
     expect(wrong).toEqual([])
   })
 

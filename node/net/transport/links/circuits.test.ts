@@ -156,8 +156,8 @@ test.each([0, 1])(
   async (end) => {
     const relay = await member()
     let refusals = 0
-    const debug = (_: object, text: string): void => {
-      if (text.includes('p2p-circuit')) refusals++
+    const debug = (...entry: unknown[]): void => {
+      if (String(entry.at(-1)).includes('p2p-circuit')) refusals++
     }
     const logger = { debug, warn: debug, error: debug }
     const ends = [await hidden([relay], { logger }), await hidden([relay])] as const
