@@ -49,7 +49,7 @@ test('mesh rescue: three of five peers are gone for good, and the other two cont
     const tokens = (await net.call(1, 'Ledger', name, 'tokens', [], 60_000)) as string[]
     // The report names every loss, and nothing else.
     const { shard } = groupOf(answering(await net.views())[0]!.seen, 'Ledger', name)!
-    const told = reports.split('\n').filter((line) => line.includes(`Ledger shard ${shard!.index} (`))
+    const told = reports.split('\n').filter((line) => line.includes(`Ledger shard ${shard!.number} (`))
     expect(told.length, name).toBeGreaterThan(0)
     if (!tokens.includes('before')) expect(told.join()).toContain('possible loss')
     await add(name, 'after')
@@ -75,7 +75,7 @@ test('mesh rescue <peer>: a lost peer has one replica left, and its actors conti
   const host = net.hostOf(views, 'Ledger', ledger)
   const replicas = chosen.replicas.map(({ peerId }) => net.peers.findIndex((peer) => peer.peerId === peerId))
   const second = replicas.find((index) => index !== host)!
-  const at = net.peers.findIndex(({ index }) => index !== host && !replicas.includes(index))
+  const at = net.peers.findIndex(({ number }) => number !== host && !replicas.includes(number))
   const name = `peer-${host}`
   const recover = (...flags: string[]) => cli(['rescue', name, ...flags, '--data-dir', net.peer(at).dir])
   for (const flags of [[], ['--accept-loss']]) {

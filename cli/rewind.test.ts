@@ -19,10 +19,10 @@ test('a bad release spoils 10,000 actors and is rolled back; one command mends t
   const mesh = (line: string, on = 0) => cli([...line.split(' '), '--data-dir', net.peer(on).dir])
   const rollOut = async (next: string): Promise<void> => {
     release = next
-    for (const { index } of net.peers) {
-      await net.leave(index)
-      await net.start(index)
-      expect(await mesh('wait --for replicas-ok', index)).toMatchObject({ code: 0 })
+    for (const { number } of net.peers) {
+      await net.leave(number)
+      await net.start(number)
+      expect(await mesh('wait --for replicas-ok', number)).toMatchObject({ code: 0 })
     }
   }
   const payAll = async (cents: number): Promise<number> => {

@@ -29,7 +29,7 @@ const peer = (name: string, more: Partial<MeasuredPeer>): MeasuredPeer => ({
   background: {
     spentMs: {
       compaction: 0,
-      indexing: 0,
+      inventory: 0,
       copying: 0,
       passivation: 0,
       scrubbing: 0,
@@ -37,7 +37,7 @@ const peer = (name: string, more: Partial<MeasuredPeer>): MeasuredPeer => ({
       backfill: 0,
       migration: 0,
     },
-    backlogBytes: { compaction: 0, indexing: 0 },
+    backlogBytes: { compaction: 0, inventory: 0 },
   },
   eventLoop: { p50Ms: 0, p99Ms: 3, maxMs: 40 },
   processor: 0.5,

@@ -47,8 +47,8 @@ test('a large shard counts with all its members, and an empty one not at all', a
   const node = await healthy()
   const bare = { ...node.groups()[0]!, replicas: [] }
   node.groups = () => [
-    { ...bare, shard: { index: 7, of: 128 }, count: 5000 },
-    { ...bare, shard: { index: 8, of: 128 }, count: 0, names: [] },
+    { ...bare, shard: { number: 7, of: 128 }, count: 5000 },
+    { ...bare, shard: { number: 8, of: 128 }, count: 0, names: [] },
   ]
   expect((await cli(['wait', '--for', 'replicas-ok', ...SOON], { node })).err).toContain(
     '5000 of 5000 actors: Counter shard 7 with 5000 actors: 0 of 3 copies\n',

@@ -191,7 +191,7 @@ function lackingCopies({ status, members, groups }: MeshAnswers): string | undef
     const { type, name, shard, status, replicasWanted, cause } = group
     const copies = `${copiesOf(group, members)} of ${count(replicasWanted, 'copy', 'copies')}`
     const title = shard
-      ? `${shardKey(type, shard.index)} with ${count(group.count, 'actor')}:`
+      ? `${shardKey(type, shard.number)} with ${count(group.count, 'actor')}:`
       : `${type}/${name}`
     return `${title} ${status === 'running' ? copies : status}${cause === undefined ? '' : ` (${cause})`}`
   })

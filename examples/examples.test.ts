@@ -34,12 +34,12 @@ test('ImmortalActor survives kill -9 of its host, again and again', async () => 
     for (let value = 1; value <= 5; value += 1) {
       total += value
       const up = net.peers.find((peer) => peer.state.kind === 'running')!
-      expect(await net.call(up.index, 'ImmortalActor', 'one', 'process', [value])).toMatchObject({ total })
+      expect(await net.call(up.number, 'ImmortalActor', 'one', 'process', [value])).toMatchObject({ total })
     }
     const host = net.hostOf(await net.views(), 'ImmortalActor', 'one')
     await net.kill(host)
     const survivor = net.peers.find((peer) => peer.state.kind === 'running')!
-    expect(await net.call(survivor.index, 'ImmortalActor', 'one', 'story')).toEqual({
+    expect(await net.call(survivor.number, 'ImmortalActor', 'one', 'story')).toEqual({
       restarts: round,
       restored: true,
     })

@@ -62,9 +62,9 @@ export class ColdSegments {
     const short = new Map<LogKey, JournalEntry>()
     for (const journal of state.journals.values()) {
       if (!isColdAt(journal, env.store)) continue
-      const { key, coldSegment, order } = journal
+      const { key, coldSegment, ordinal } = journal
       const log = logs.get(key)
-      if (log?.stored !== true) logs.hold(key, 'journal', order)
+      if (log?.stored !== true) logs.hold(key, 'journal', ordinal)
       else if (soundLength(log) < endOf(journal)) short.set(key, journal)
       else if (!coldSegment!.whole.includes(env.store)) this.#report(key)
       else continue
@@ -124,7 +124,7 @@ export class ColdSegments {
   }
 
   /** Those with a whole copy come first, beginning with another one for each segment. */
-  #holdersOf({ replicas, coldSegment, boot, order }: JournalEntry): readonly PeerId[] {
+  #holdersOf({ replicas, coldSegment, boot, ordinal }: JournalEntry): readonly PeerId[] {
     const { env, follower } = this.#parts
     const isHere = (peer: PeerId): boolean => peer !== env.self && env.reaches(peer)
     const whole = replicas.flatMap(({ peer, store }) =>
@@ -133,7 +133,7 @@ export class ColdSegments {
         : [],
     )
     const all = new Set([
-      ...whole.slice(order % whole.length),
+      ...whole.slice(ordinal % whole.length),
       ...whole,
       ...replicas.map(({ peer }) => peer),
       peerOfBoot(boot),

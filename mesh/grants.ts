@@ -89,7 +89,7 @@ export const GRANTS = {
     counted: HOSTS,
     acceptLoss: HOSTS,
     move: HOSTS,
-    released: HOSTS,
+    handedOver: HOSTS,
     migrating: HOSTS,
     passed: HOSTS,
     downgrade: HOSTS,

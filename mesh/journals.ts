@@ -198,7 +198,7 @@ export class Journals {
     // retired.
     const entry = this.#parts.follower.state?.journals.get(key)
     if (entry?.status.kind !== 'open') return
-    this.#parts.logs.hold(key, 'journal', entry.order)
+    this.#parts.logs.hold(key, 'journal', entry.ordinal)
     invariant(!this.#written.has(key), 'a journal gets one writer')
     const old = this.#current(opening.class)
     const lost = new Set<string>()
@@ -207,7 +207,7 @@ export class Journals {
       {
         key,
         class: 'journal',
-        order: entry.order,
+        ordinal: entry.ordinal,
         replicas: entry.replicas,
         length: 0,
       },
@@ -245,8 +245,8 @@ export class Journals {
     const own = state?.journals.get(key)
     if (!state || !own) return
     const name = classKey(own.class)
-    for (const { boot, order, class: of } of state.journals.recent())
-      if (boot === own.boot && order < own.order && classKey(of) === name) return
+    for (const { boot, ordinal, class: of } of state.journals.recent())
+      if (boot === own.boot && ordinal < own.ordinal && classKey(of) === name) return
     journal.alive = { size: sizeOf(journal), known: true }
   }
 

@@ -65,7 +65,7 @@ export interface LogHardState {
   readonly key: LogKey
   readonly class: LogClass
   /** The journal's ordinal in the registry; a registry log's term. */
-  readonly order: number
+  readonly ordinal: number
   /** Set once the log is sealed, and never changed: the length and tree hash with which the seal was answered. */
   readonly seal?: { readonly length: number; readonly hash: string }
   /** Set once the copy was damaged: it had this many blocks, and may have acknowledged them. It is whole when it has them again. */

@@ -20,7 +20,7 @@ export type LogMessage =
       readonly log: LogKey
       readonly store: StoreId
       readonly class: LogClass
-      readonly order: number
+      readonly ordinal: number
       readonly from: number
       readonly proofs: readonly Uint8Array[]
       /** The writer's length after these blocks. */
@@ -42,7 +42,7 @@ export type LogMessage =
       readonly log: LogKey
       readonly store: StoreId
       /** The journal's ordinal; a registry log's term. */
-      readonly order: number
+      readonly ordinal: number
       readonly ballot: Ballot
       readonly registry: boolean
       readonly force: Force
@@ -139,7 +139,7 @@ export interface RegistryCopy {
 /** A journal with readable blocks in a store. */
 export interface JournalCopy {
   readonly log: LogKey
-  readonly order: number
+  readonly ordinal: number
   readonly length: number
 }
 

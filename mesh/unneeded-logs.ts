@@ -22,36 +22,36 @@ export function retireUnneededLogs(
   const { state, stateTerm } = follower
   if (!state) return
   for (const log of logs.held()) {
-    const { key, class: logClass, order, promised } = log.hardState
+    const { key, class: logClass, ordinal, promised } = log.hardState
     if (logClass === 'registry') {
-      const retained = generationOf(order) < generationOf(pointer.term) // [retain-abandoned-copies]
-      if (!retained && order >= 0 && order <= pointer.term - TERMS_KEPT) logs.retire(key)
+      const retained = generationOf(ordinal) < generationOf(pointer.term) // [retain-abandoned-copies]
+      if (!retained && ordinal >= 0 && ordinal <= pointer.term - TERMS_KEPT) logs.retire(key)
       continue
     }
     const entry = state.journals.get(key)
     // A log known only from a seal has no ordinal. The registry has it, or else the ballot's term dates the log.
-    if (entry && order < 0 && promised) logs.hold(key, logClass, entry.order)
-    const known = order > 0 ? order < state.nextOrder : (promised?.n ?? Infinity) < stateTerm
+    if (entry && ordinal < 0 && promised) logs.hold(key, logClass, entry.ordinal)
+    const known = ordinal > 0 ? ordinal < state.nextOrdinal : (promised?.n ?? Infinity) < stateTerm
     if (!entry && known && !isRetained(state, log, stateTerm)) logs.retire(key)
   }
-  logs.forgetRetired(state.nextOrder, () => {
+  logs.forgetRetired(state.nextOrdinal, () => {
     const kept = [...state.journals.values()].filter(({ replicas }) =>
       replicas.some((replica) => replica.store === store),
     )
-    return kept.map(({ key, order }) => ({ key, class: 'journal', order }))
+    return kept.map(({ key, ordinal }) => ({ key, class: 'journal', ordinal }))
   })
 }
 
 /** [retain-abandoned-copies]. */
 function isRetained(
-  { lostOrders, cutJournals }: RegistryState,
+  { lostOrdinals, cutJournals }: RegistryState,
   { hardState, length }: KeptLog,
   term: number,
 ): boolean {
-  const { key, order, promised } = hardState
+  const { key, ordinal, promised } = hardState
   const lost =
-    order > 0
-      ? order >= (lostOrders[generationOf(order)] ?? Infinity)
+    ordinal > 0
+      ? ordinal >= (lostOrdinals[generationOf(ordinal)] ?? Infinity)
       : generationOf(promised?.n ?? 0) < generationOf(term)
   return (lost && length > 0) || length > (cutJournals.get(key) ?? Infinity)
 }

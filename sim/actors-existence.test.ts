@@ -173,9 +173,11 @@ describe.each<[string, ActorOptions]>([
       await remove('a')
       const owner = at.runtimes.get(at.owner('a'))!
       await mesh.until('it has left memory', () => owner.live === 0)
-      const { order } = at.journals('a').at(-1)!
+      const { ordinal } = at.journals('a').at(-1)!
       mesh.network.fate = (_from, _to, message) =>
-        message.kind === 'ack' && at.registry().journals.get(message.log)?.order === order + 1 ? 'lost' : 0
+        message.kind === 'ack' && at.registry().journals.get(message.log)?.ordinal === ordinal + 1
+          ? 'lost'
+          : 0
       roll('a')
       await mesh.until('it is being copied', () => owner.live > 0)
       const added = at.send(app, 'a', 'add', [`after ${ms}`])

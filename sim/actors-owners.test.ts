@@ -19,7 +19,7 @@ async function beginMove(at: ActorMesh, name: string, to: PeerId): Promise<void>
 function holdHandOvers(at: ActorMesh, peer: PeerId): { readonly came: boolean } {
   const report = { came: false }
   at.mesh.network.fate = (from, _to, message) => {
-    if (from !== peer || message.kind !== 'cmd' || message.issued.command.kind !== 'released') return 0
+    if (from !== peer || message.kind !== 'cmd' || message.issued.command.kind !== 'handedOver') return 0
     report.came = true
     return 'lost'
   }
@@ -405,8 +405,8 @@ describe('[rewrite-after-roll]: a record lies in a journal that no replica answe
 
   test('the copy that an earlier roll has begun ends at once', async () => {
     const { at } = await withSilentJournal()
-    const { order } = at.journals('a').at(-1)!
-    silenceLogs(at, (log) => at.registry().journals.get(log)?.order === order + 1)
+    const { ordinal } = at.journals('a').at(-1)!
+    silenceLogs(at, (log) => at.registry().journals.get(log)?.ordinal === ordinal + 1)
     await roll(at, 'a')
     await at.mesh.until('it is being copied', () => isUnsaved(at, 'a'))
     await expectAfterRoll(at, () => !isUnsaved(at, 'a'))
@@ -417,9 +417,9 @@ test('calls that change nothing are answered while their actor is copied into an
   const at = await meshOf(5)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
-  const { order } = at.journals('a').at(-1)!
+  const { ordinal } = at.journals('a').at(-1)!
   at.mesh.network.fate = (_from, _to, message) =>
-    message.kind === 'ack' && (at.registry().journals.get(message.log)?.order ?? 0) > order ? 'lost' : 0
+    message.kind === 'ack' && (at.registry().journals.get(message.log)?.ordinal ?? 0) > ordinal ? 'lost' : 0
   await roll(at, 'a')
   await at.mesh.until('it is being copied', () => isUnsaved(at, 'a'))
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])

@@ -138,7 +138,7 @@ test('hand-over-acknowledged-then-head-dies: the actor is moved by the next head
   const { epoch } = at.entry('a')!
   let dead = false
   at.mesh.network.trace = (from, _to, message) => {
-    if (dead || from !== one || message.kind !== 'cmd' || message.issued.command.kind !== 'released') return
+    if (dead || from !== one || message.kind !== 'cmd' || message.issued.command.kind !== 'handedOver') return
     dead = true
     at.mesh.kill(zero)
   }
@@ -159,7 +159,7 @@ test('hand-over-acknowledged-then-its-host-dies: recovery reads the hand-over', 
   const { epoch } = at.entry('a')!
   let dead = false
   at.mesh.network.trace = (from, _to, message) => {
-    if (dead || from !== one || message.kind !== 'cmd' || message.issued.command.kind !== 'released') return
+    if (dead || from !== one || message.kind !== 'cmd' || message.issued.command.kind !== 'handedOver') return
     dead = true
     at.mesh.kill(one)
   }
@@ -708,7 +708,7 @@ test.each(LEDGER_KINDS)(
     const { driver } = at.mesh.peers.get(zero)!
     let handedOver = false
     at.mesh.network.trace = (_from, _to, message) => {
-      if (message.kind === 'cmd' && message.issued.command.kind === 'released')
+      if (message.kind === 'cmd' && message.issued.command.kind === 'handedOver')
         handedOver ||= message.issued.command.shards.some((each) => each.shard === shard)
     }
     await at.mesh.await(driver.command({ kind: 'move', shard, epoch, to: three }))

@@ -87,7 +87,7 @@ test('a journal with more live data than the limit is not rolled again and again
   await load(mesh, runtimes, ACTORS)
   await mesh.clock.run(20_000)
   const ordinals = () =>
-    [...mesh.peers.values()].map(({ driver }) => driver.registry!.nextOrder).sort((a, b) => b - a)[0]!
+    [...mesh.peers.values()].map(({ driver }) => driver.registry!.nextOrdinal).sort((a, b) => b - a)[0]!
   const before = ordinals()
   await mesh.clock.run(20_000)
   expect(ordinals()).toBe(before)
@@ -125,7 +125,7 @@ test('the registry is compacted when it gets too large, and not again and again'
         most,
         log.reduce((sum, { block }) => sum + block.byteLength, 0),
       )
-      commands = Math.max(commands, driver.registry!.nextOrder)
+      commands = Math.max(commands, driver.registry!.nextOrdinal)
     }
   }
   expect(commands).toBeGreaterThan(100)

@@ -157,8 +157,8 @@ test('each field of a watch, a presence, a cancellation and a request', async ()
     await attack('watch', a, (n) => ({ ...watch, ...asking, token: `${n}`, method }))
   await attack('watch', a, (n) => ({ kind: 'got', token: '1', n: 1, ...asking, ask: n }))
   await attack('call', a, () => ({ kind: 'cancel', token: 't', id: call(a, 'add', []).id, actor: a }))
-  const { key: journal, order } = at.journals('a')[0]!
-  const extent = { journal, order, length: 1 }
+  const { key: journal, ordinal } = at.journals('a')[0]!
+  const extent = { journal, ordinal, length: 1 }
   const requests = {
     member: { actor: a, epoch },
     traces: { ...extent, actors: [a] },

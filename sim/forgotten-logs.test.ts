@@ -98,7 +98,7 @@ test('a candidate of an old term gets no vote about a forgotten registry log', a
 test('names of retired logs do not pile up', async () => {
   const on = await stage(43, 3, threeCopies, { journalMaxBlocks: 8, retiredNames: 4 })
   await on.mesh.clock.run(6000)
-  expect(on.registry.nextOrder).toBeGreaterThan(60)
+  expect(on.registry.nextOrdinal).toBeGreaterThan(60)
   for (const id of on.ids) expect(names(on, id).length).toBeLessThan(30)
   on.sound()
   await on.whole()
@@ -120,7 +120,7 @@ test('a replica answers for a journal that it never heard of, even if it has for
   on.mesh.kill(host)
   await on.start(host)
   await on.mesh.until('it writes', () => on.oracle.lastWrite.has(on.mesh.peers.get(host)!))
-  const { key, boot, order } = journal()
+  const { key, boot, ordinal } = journal()
   // The replica forgets the journal of this peer, once that is retired.
   const other = [...on.registry.journals.values()]
     .filter(({ replicas }) => replicas.some(({ peer }) => peer === deaf))
@@ -130,7 +130,7 @@ test('a replica answers for a journal that it never heard of, even if it has for
   await on.mesh.clock.run(2000)
   await on.start(other)
   const lowWaterMark = () => on.mesh.disks.get(deaf!)!.durableHardState!.journalLowWaterMark ?? 0
-  await on.mesh.until('what was retired is forgotten', () => lowWaterMark() > order, 20_000)
+  await on.mesh.until('what was retired is forgotten', () => lowWaterMark() > ordinal, 20_000)
   on.mesh.kill(host)
   on.mesh.network.fate = undefined
   await on.mesh.until(
@@ -147,13 +147,13 @@ test('[forget-only-below-mark]: a host that ends before it learns that its journ
   const host = on.ids[1]!
   expect(on.head).not.toBe(host)
   on.mesh.network.fate = (_from, to, { kind }) => (to === host && kind === 'done' ? 'lost' : 0)
-  const since = on.registry.nextOrder
+  const since = on.registry.nextOrdinal
   await on.mesh.until('one is open, its host does not know, and older ones were forgotten', () =>
     [...on.registry.journals.values()].some(
-      ({ boot, order }) =>
+      ({ boot, ordinal }) =>
         peerOfBoot(boot) === host &&
-        order >= since &&
-        order < (on.mesh.disks.get(host)!.durableJournalLowWaterMark ?? 0),
+        ordinal >= since &&
+        ordinal < (on.mesh.disks.get(host)!.durableJournalLowWaterMark ?? 0),
     ),
   )
   on.mesh.kill(host)

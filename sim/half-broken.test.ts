@@ -474,7 +474,7 @@ test('a recovery that is called off leaves no seal that fences the idle host lat
   const { boot, registry } = peers.get(host)!.driver
   const {
     key: log,
-    order,
+    ordinal,
     replicas,
   } = [...registry!.journals.values()].findLast((each) => each.boot === boot)!
   const { peer, store } = replicas.find(({ peer }) => peer !== host && peer !== at.head)!
@@ -483,7 +483,7 @@ test('a recovery that is called off leaves no seal that fences the idle host lat
     kind: 'seal',
     log,
     store,
-    order,
+    ordinal,
     ballot,
     registry: false,
     force: 'cut-off',

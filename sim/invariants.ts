@@ -161,7 +161,7 @@ export class Invariants {
     const known = this.#successors.get(pointer.parent.key)
     if (known === undefined) {
       this.#successors.set(pointer.parent.key, pointer.key)
-      const of = { key: pointer.key, order: pointer.term }
+      const of = { key: pointer.key, ordinal: pointer.term }
       const holding = pointer.replicas.filter(
         (replica) => !this.#diskOf(replica) || this.#holds(replica, of, 1),
       )
@@ -185,7 +185,7 @@ export class Invariants {
     }
     if (message.commit <= (this.#committed.get(message.log) ?? 0) || pointer?.key !== message.log) return
     this.#committed.set(message.log, message.commit)
-    const of = { key: message.log, order: pointer.term }
+    const of = { key: message.log, ordinal: pointer.term }
     const holding = pointer.replicas.filter(
       (replica) => this.#knows(replica, pointer) && this.#holds(replica, of, message.commit),
     )
@@ -196,11 +196,11 @@ export class Invariants {
   }
 
   #registry(peer: SimPeer, state: RegistryState): void {
-    for (const { key, replicas, order, status } of state.journals.values()) {
+    for (const { key, replicas, ordinal, status } of state.journals.values()) {
       if (status.kind === 'open' || this.#ended.has(key)) continue
       this.#ended.add(key)
-      if (this.#isRetired(key, order)) continue
-      const holding = replicas.filter((replica) => this.#holds(replica, { key, order }, status.length))
+      if (this.#isRetired(key, ordinal)) continue
+      const holding = replicas.filter((replica) => this.#holds(replica, { key, ordinal }, status.length))
       if (holding.length < (status.kind === 'sealed' ? meetsEveryMajority : majority)(replicas.length))
         this.#fail(
           `${peer.id}: [end-covers-acked] journal ${key.slice(0, 6)} ended at ${status.length}, held by ${holding.length} of ${replicas.length}`,
@@ -214,14 +214,14 @@ export class Invariants {
 
   #holds(
     replica: Replica,
-    { key: log, order }: { readonly key: LogKey; readonly order: number },
+    { key: log, ordinal }: { readonly key: LogKey; readonly ordinal: number },
     length: number,
   ): boolean {
     const disk = this.#diskOf(replica)
     const held = disk?.durableLength(log)
     const lost = this.#lost.get(replica.store)?.lengths.get(log)
     const hardState = disk?.durableLog(log)
-    const gone = hardState ? hardState.retired : order < (disk?.durableJournalLowWaterMark ?? 0)
+    const gone = hardState ? hardState.retired : ordinal < (disk?.durableJournalLowWaterMark ?? 0)
     const retired = gone && this.#acknowledged.get(replica.store)?.get(log)
     return Math.max(held ?? 0, lost ?? 0, hardState?.owed ?? 0, retired || 0) >= length
   }
@@ -234,7 +234,7 @@ export class Invariants {
   /** Peers whose registry is behind may still mention a journal that was retired. */
   #isRetired(key: LogKey, ordinal: number): boolean {
     return [...this.#mesh.peers.values()].some(
-      ({ driver: { registry } }) => registry && registry.nextOrder > ordinal && !registry.journals.has(key),
+      ({ driver: { registry } }) => registry && registry.nextOrdinal > ordinal && !registry.journals.has(key),
     )
   }
 
@@ -254,7 +254,7 @@ export class Invariants {
         registry.journals.has(key) || key === pointer.key || key === pointer.parent?.key
       for (const log of Object.values(hardState.logs))
         if (!log.retired && !needed(log.key) && !isRecent(log, pointer))
-          leaks.push(`${id} keeps ${log.class} ${log.key.slice(0, 6)} order ${log.order}`)
+          leaks.push(`${id} keeps ${log.class} ${log.key.slice(0, 6)} ordinal ${log.ordinal}`)
       for (const [key, blocks] of disk.writtenLogs)
         if (!needed(key) && (!hardState.logs[key] || hardState.logs[key].retired))
           leaks.push(`${id} has ${blocks.length} blocks of ${key.slice(0, 6)} that nobody knows of`)
@@ -267,8 +267,8 @@ export class Invariants {
  * Recent logs are no leaks: registry logs of this term and the last one, and logs first known from a seal of this term,
  * which the next term removes.
  */
-const isRecent = ({ class: of, order, promised }: LogHardState, { term }: Pointer): boolean =>
-  of === 'registry' ? order >= term - 1 : order < 0 && (promised?.n ?? -1) >= term
+const isRecent = ({ class: of, ordinal, promised }: LogHardState, { term }: Pointer): boolean =>
+  of === 'registry' ? ordinal >= term - 1 : ordinal < 0 && (promised?.n ?? -1) >= term
 
 const atLeast = (stored: Ballot | undefined, told: Ballot): boolean =>
   stored !== undefined && compareBallots(stored, told) >= 0

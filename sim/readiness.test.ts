@@ -127,14 +127,14 @@ test('peer after peer is killed at the signal, and the actor goes on', async () 
   expect(await at.call(last, 'a', 'all')).toMatchObject({ size: 2 })
 })
 
-test('indexing delays only the first readiness of a peer', async () => {
+test('the inventory delays only the first readiness of a peer', async () => {
   const { at, ids, whyNotReady, ready } = await readyMesh(3)
-  for (const { driver } of at.live) driver.background.backlog.indexing++
+  for (const { driver } of at.live) driver.background.backlog.inventory++
   expect([await whyNotReady(ids[0]), await whyNotReady(ids[1])]).toEqual([
     undefined,
-    'the peer is still indexing its copies',
+    'the peer is still taking the inventory of its copies',
   ])
-  for (const { driver } of at.live) driver.background.backlog.indexing--
+  for (const { driver } of at.live) driver.background.backlog.inventory--
   await ready(ids[1])
 })
 

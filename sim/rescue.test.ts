@@ -174,7 +174,7 @@ describe('mesh rescue', () => {
       const { logs, pointer } = on.mesh.disks.get(id)!.durableHardState!
       expect(generationOf(pointer!.term)).toBe(1)
       const kept = Object.values(before.get(id)!.logs).filter(
-        ({ class: of, order, retired }) => of === 'registry' && order >= 0 && !retired,
+        ({ class: of, ordinal, retired }) => of === 'registry' && ordinal >= 0 && !retired,
       )
       expect(kept.length).toBeGreaterThan(0)
       for (const { key } of kept) expect(logs[key]?.retired).toBeUndefined()

@@ -189,7 +189,7 @@ test('power-loss-of-both-replicas: nothing is lost, and the host goes on', async
   await on.whole()
 })
 
-test('a host ends before it has stored the order of its journal: its copy counted, so it is kept', async () => {
+test('a host ends before it has stored the ordinal of its journal: its copy counted, so it is kept', async () => {
   const on = await stage(12, 3)
   const host = on.ids[2]!
   const { driver, disk } = on.mesh.peers.get(host)!
@@ -204,7 +204,7 @@ test('a host ends before it has stored the order of its journal: its copy counte
     acknowledged = true
   })
   await on.mesh.until('the block is acknowledged', () => acknowledged)
-  expect(disk.durableLog(journal.key)?.order).toBeGreaterThan(0)
+  expect(disk.durableLog(journal.key)?.ordinal).toBeGreaterThan(0)
   on.mesh.kill(host)
   on.mesh.diskSlowness.clear()
   await on.start(host)

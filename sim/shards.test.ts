@@ -477,12 +477,12 @@ test('deleted actors give their disk space back', async () => {
   const names = await fill(at, 's', 150)
   const bytes = () => coldSegments(at).reduce((sum, { coldSegment }) => sum + coldSegment!.bytes, 0)
   expect(bytes()).toBeGreaterThan(3 * JOURNAL_BYTES)
-  const { order: current } = at.journals('a').at(-1)!
+  const { ordinal: current } = at.journals('a').at(-1)!
   await remove(at, names)
   await at.mesh.clock.run(10_000)
   await expectRest(at)
   // The journal with the tombstones may stay until they expire, because one sparse segment is left alone.
-  expect(coldSegments(at).filter(({ order }) => order !== current)).toEqual([])
+  expect(coldSegments(at).filter(({ ordinal }) => ordinal !== current)).toEqual([])
   expect(at.entry('a')!.census!.count).toBe(1)
   await loseOwner(at)
   expect(await listed(at)).toEqual(['a'])

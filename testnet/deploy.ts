@@ -25,8 +25,8 @@ export interface DeployStep {
 
 interface Net {
   readonly peers: readonly Peer[]
-  start(index: number): Promise<unknown>
-  kill(index: number): Promise<void>
+  start(number: number): Promise<unknown>
+  kill(number: number): Promise<void>
 }
 
 export async function deploy(net: Net, onStep?: (step: DeployStep) => void): Promise<readonly DeployStep[]> {
@@ -39,12 +39,12 @@ export async function deploy(net: Net, onStep?: (step: DeployStep) => void): Pro
   try {
     // They start together, because each may need the others for a majority.
     const tookMs = await startAndWait(net, stopped, performance.now())
-    for (const { index } of stopped) done({ peer: index, tookMs })
+    for (const { number } of stopped) done({ peer: number, tookMs })
     for (const peer of net.peers.filter((each) => !stopped.includes(each))) {
       await Promise.all([peer.request('rest', undefined), peer.request('unload', undefined)]) // [deploy-drains-first]
       const since = performance.now()
       const handedOver = (await peer.stop('leave'))?.handedOver === true
-      done({ peer: peer.index, tookMs: await startAndWait(net, [peer], since), handedOver })
+      done({ peer: peer.number, tookMs: await startAndWait(net, [peer], since), handedOver })
     }
     return steps
   } catch (cause) {
@@ -56,10 +56,10 @@ export async function deploy(net: Net, onStep?: (step: DeployStep) => void): Pro
 }
 
 async function startAndWait(net: Net, peers: readonly Peer[], since: number): Promise<number> {
-  const starts = peers.map(({ index }) =>
-    net.start(index).catch(async (cause: Error) => {
-      await net.kill(index) // it still runs if only its gateway has failed [deploy-stops-at-failure]
-      throw new Error(`peer ${index} does not start with the new code: ${cause.message}`, { cause })
+  const starts = peers.map(({ number }) =>
+    net.start(number).catch(async (cause: Error) => {
+      await net.kill(number) // it still runs if only its gateway has failed [deploy-stops-at-failure]
+      throw new Error(`peer ${number} does not start with the new code: ${cause.message}`, { cause })
     }),
   )
   for (const start of await Promise.allSettled(starts)) if (start.status === 'rejected') throw start.reason
@@ -73,7 +73,7 @@ async function serving(peer: Peer): Promise<void> {
     const why = await peer.request('whyNotServing', undefined)
     if (why === undefined) return
     if (performance.now() > deadline)
-      throw new Error(`peer ${peer.index} is not ready after ${READY_MS / 1000} s: ${why}`)
+      throw new Error(`peer ${peer.number} is not ready after ${READY_MS / 1000} s: ${why}`)
     await sleep(PROBE_MS)
   }
 }

@@ -27,7 +27,7 @@ test('the host of passivated actors is killed: the next calls find their whole s
   const views = await net.views()
   const host = net.hostOf(views, 'Sleeper', names[0]!)
   const lost = net.peer(host).peerId
-  const other = net.peers.find(({ index }) => index !== host)!.index
+  const other = net.peers.find(({ number }) => number !== host)!.number
   await net.kill(host)
   for (const [n, name] of names.entries()) {
     const found = (await net.call(other, 'Sleeper', name, 'look')) as Slept

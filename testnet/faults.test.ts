@@ -30,7 +30,7 @@ async function expectTokens(net: Testnet, tokens: readonly string[], through: nu
 }
 
 const running = (net: Testnet): readonly number[] =>
-  net.peers.filter((peer) => peer.state.kind === 'running').map((peer) => peer.index)
+  net.peers.filter((peer) => peer.state.kind === 'running').map((peer) => peer.number)
 const anyRunning = (net: Testnet): number => running(net)[0] as number
 
 const whole = (net: Testnet): Promise<unknown> =>
@@ -140,7 +140,7 @@ test('the whole mesh is killed at once and started again', async () => {
 test('the whole mesh is stopped gracefully and started again', async () => {
   const net = await createTestnet(3, { teardown: onTestFinished })
   await addToAll(net, 'before', running(net))
-  for (const { index } of net.peers) await net.stop(index)
+  for (const { number } of net.peers) await net.stop(number)
   await net.startAll()
   await net.settled(60_000)
   await expectTokens(net, ['before'], 2)

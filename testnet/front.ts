@@ -42,7 +42,7 @@ export class Front {
     return `http://${HOST}:${(this.#server.address() as AddressInfo).port}`
   }
 
-  /** The index of the peer that serves each open WebSocket or event stream, the oldest first. */
+  /** The number of the peer that serves each open WebSocket or event stream, the oldest first. */
   get sockets(): readonly number[] {
     return [...this.#sockets.values()]
   }
@@ -71,7 +71,7 @@ export class Front {
     const { method, url: path, headers } = request
     const passed = httpRequest({ host: HOST, port: peer.httpPort, method, path, headers }, (answer) => {
       response.writeHead(answer.statusCode!, answer.headers).flushHeaders()
-      if (answer.headers['content-type'] === 'text/event-stream') this.#sockets.set(response, peer.index)
+      if (answer.headers['content-type'] === 'text/event-stream') this.#sockets.set(response, peer.number)
       pipeline(answer, response, () => this.#sockets.delete(response))
     })
     request.pipe(passed).on('error', fail)
@@ -85,7 +85,7 @@ export class Front {
     const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`)
     passed.write(`GET ${url} HTTP/1.1\r\n${lines.join('')}\r\n`, 'latin1')
     passed.write(head)
-    this.#sockets.set(socket, peer.index)
+    this.#sockets.set(socket, peer.number)
     pipeline(socket, passed, socket, () => this.#sockets.delete(socket))
   }
 }

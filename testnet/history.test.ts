@@ -8,7 +8,7 @@ test('the host is killed: the history continues, and an earlier state can be res
   const net = await createTestnet(4, { teardown: onTestFinished, peer: () => ({ control: true }) })
   for (const token of ['one', 'two', 'three']) await net.call(0, 'Ledger', 'a', 'add', [token])
   const host = net.hostOf(await net.views(), 'Ledger', 'a')
-  const from = net.peers.find(({ index }) => index !== host)!
+  const from = net.peers.find(({ number }) => number !== host)!
   const mesh = new ControlClient(from.dir)
   const name = { type: 'Ledger', name: 'a' }
   const before = await mesh.send('POST /v1/history', name)
@@ -22,7 +22,7 @@ test('the host is killed: the history continues, and an earlier state can be res
   await net.kill(host)
   // If it was not done before the kill, the record may be gone with its journal. Then nothing was changed.
   const restored = await restoring
-  const tokens = (of: string): Promise<unknown> => net.call(from.index, 'Ledger', of, 'tokens')
+  const tokens = (of: string): Promise<unknown> => net.call(from.number, 'Ledger', of, 'tokens')
   const held = typeof restored === 'object' ? ['one', 'two'] : ['one', 'two', 'three']
   if (typeof restored === 'string') expect(restored).toContain('record 3 of Ledger/a is not kept')
   expect(await tokens('a')).toEqual(held)

@@ -26,7 +26,7 @@ test('a worker awaits nothing: the other actors of its peer still answer', async
   const host = net.hostOf(await net.views(), 'PatientLedger', 'x')
   const neighbours = await neighboursOf(net, host)
   const [begun, enough] = [join(net.dir, 'begun'), join(net.dir, 'enough')]
-  const through = net.peers.find(({ index }) => index !== host)!.index
+  const through = net.peers.find(({ number }) => number !== host)!.number
   const busy = net.call(through, 'PatientLedger', 'x', 'busyUntil', [begun, enough, 'second'])
   await expect.poll(() => existsSync(begun), { timeout: 30_000 }).toBe(true)
   for (let n = 0; n < ANSWERS; n++)
@@ -67,7 +67,10 @@ test('the host of actors in workers is killed in the middle of their calls: noth
   await add(0, 'first')
   const before = (await net.call(0, 'IsolatedLedger', 'x', 'where')) as Where
   const host = net.hostOf(await net.views(), 'IsolatedLedger', 'x')
-  const [one, two] = net.peers.map(({ index }) => index).filter((index) => index !== host) as [number, number]
+  const [one, two] = net.peers.map(({ number }) => number).filter((number) => number !== host) as [
+    number,
+    number,
+  ]
   const told = new Set<string>()
   const calls = Array.from({ length: 40 }, async (_, n) => {
     await new Promise((resolve) => setTimeout(resolve, n * 10))

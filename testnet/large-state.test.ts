@@ -50,11 +50,11 @@ async function readable(net: Testnet): Promise<readonly number[]> {
     readdirSync(directory, { recursive: true, withFileTypes: true }).some(
       (entry) => entry.isFile() && readFileSync(join(entry.parentPath, entry.name)).includes(MARK),
     )
-  return net.peers.filter(({ dir }) => isMarked(dir)).map(({ index }) => index)
+  return net.peers.filter(({ dir }) => isMarked(dir)).map(({ number }) => number)
 }
 
 /** A mesh with the actor, which can be called through any running peer. */
-async function meshWithLarge(peer: (index: number) => TestPeerOptions = () => ({})) {
+async function meshWithLarge(peer: (number: number) => TestPeerOptions = () => ({})) {
   let rests = 0
   const net = await createTestnet(4, {
     actors,
@@ -63,31 +63,31 @@ async function meshWithLarge(peer: (index: number) => TestPeerOptions = () => ({
     onEvent: (_, { event }) => void (event === 'actor:passivated' && rests++),
   })
   const call = (method: string, ...args: readonly unknown[]): Promise<unknown> => {
-    const through = net.peers.find(({ state }) => state.kind === 'running')!.index
+    const through = net.peers.find(({ state }) => state.kind === 'running')!.number
     return net.call(through, 'Large', 'x', method, args, 120_000)
   }
   const host = async (): Promise<number> => net.hostOf(await net.views(), 'Large', 'x')
   const fill = async (blobs: number): Promise<void> => {
     for (let n = 0; n < blobs; n += 4) await call('fill', n, n + 4)
   }
-  /** Kills the host when another replica has a third of a snapshot, but not all of it. Resolves with the host's index. */
+  /** Kills the host when another replica has a third of a snapshot, but not all of it. Resolves with the host's number. */
   const killInSnapshot = async (bytes: number): Promise<number> => {
     const begun = join(net.dir, 'begun')
-    const index = await host()
-    const others = net.peers.filter((each) => each.index !== index).map(({ dir }) => dir)
+    const number = await host()
+    const others = net.peers.filter((each) => each.number !== number).map(({ dir }) => dir)
     for (;;) {
       rmSync(begun, { force: true })
       await call('changeAndTell', begun)
       const before = rests
       await expect.poll(() => existsSync(begun), { timeout: 30_000, interval: 5 }).toBe(true)
       await growth(others, bytes / 3, () => rests > before)
-      net.freeze(index)
+      net.freeze(number)
       await net.views() // earlier reports of the peers have arrived by then
       if (rests === before) break
-      net.thaw(index) // everything is written, so it is too late
+      net.thaw(number) // everything is written, so it is too late
     }
-    await net.kill(index)
-    return index
+    await net.kill(number)
+    return number
   }
   return { net, call, host, fill, killInSnapshot }
 }
@@ -113,8 +113,8 @@ test(`${STATE_BYTES / MB} MB are written and read back, and survive their host, 
 test(`of ${ENCRYPTED_BYTES / MB} MB encrypted nothing is lost, or readable on any disk, when their host is killed in the middle of a snapshot`, async () => {
   const encryption = { key: '5e'.repeat(32) }
   const replica = 3
-  const { net, call, host, fill, killInSnapshot } = await meshWithLarge((index) =>
-    index === replica ? {} : { encryption },
+  const { net, call, host, fill, killInSnapshot } = await meshWithLarge((number) =>
+    number === replica ? {} : { encryption },
   )
   const blobs = ENCRYPTED_BYTES / BLOB_BYTES
   await fill(blobs)

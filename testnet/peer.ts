@@ -46,7 +46,7 @@ interface Waiting {
 }
 
 export class Peer {
-  readonly index: number
+  readonly number: number
   readonly dir: string
   onEvent: (event: PeerEvent) => void = () => {}
   onLoad: (report: LoadReport) => void = () => {}
@@ -59,8 +59,8 @@ export class Peer {
   #requests = 0
   readonly #waiting = new Map<number, Waiting>()
 
-  constructor(index: number, dir: string) {
-    this.index = index
+  constructor(number: number, dir: string) {
+    this.number = number
     this.dir = dir
   }
 
@@ -88,7 +88,7 @@ export class Peer {
   }
   /** The output of its processes, one start after the other. */
   get logFile(): string {
-    return join(this.dir, '..', `peer-${this.index}.log`)
+    return join(this.dir, '..', `peer-${this.number}.log`)
   }
 
   /** The process loads its code while it waits for its options. `command` is put before its program, and must exec it. */
@@ -96,7 +96,7 @@ export class Peer {
     getOptions: () => Promise<Omit<PeerOptions, 'dataDir'>>,
     command: readonly string[] = [],
   ): Promise<PeerSnapshot> {
-    if (this.#state.kind !== 'stopped') throw new Error(`peer ${this.index} is running already`)
+    if (this.#state.kind !== 'stopped') throw new Error(`peer ${this.number} is running already`)
     if (!existsSync(PROGRAM)) throw new UnsupportedPlatformError(IN_A_BUNDLE)
     mkdirSync(this.dir, { recursive: true, mode: 0o700 }) // synchronous: nothing may come between the check above and the child
     const log = openSync(this.logFile, 'a')
@@ -156,20 +156,20 @@ export class Peer {
       throw new UnsupportedPlatformError(
         'Windows has no signal that freezes a process. Cut the peer off or kill it instead, or run the testnet in WSL',
       )
-    if (this.#state.kind !== 'running') throw new Error(`peer ${this.index} is not running`)
+    if (this.#state.kind !== 'running') throw new Error(`peer ${this.number} is not running`)
     this.#state.child.kill('SIGSTOP')
     this.#state = { kind: 'frozen', child: this.#state.child }
   }
 
   thaw(): void {
-    if (this.#state.kind !== 'frozen') throw new Error(`peer ${this.index} is not frozen`)
+    if (this.#state.kind !== 'frozen') throw new Error(`peer ${this.number} is not frozen`)
     this.#state.child.kill('SIGCONT')
     this.#state = { kind: 'running', child: this.#state.child }
   }
 
   /** Deletes its disk, so the next start makes a new peer. */
   wipe(): void {
-    if (this.#state.kind !== 'stopped') throw new Error(`peer ${this.index} is running`)
+    if (this.#state.kind !== 'stopped') throw new Error(`peer ${this.number} is running`)
     rmSync(this.dir, { recursive: true, force: true })
     this.#peerId = undefined
   }
@@ -182,7 +182,7 @@ export class Peer {
     const state = this.#state
     if (state.kind === 'stopped') {
       const lastWords = state.why.startsWith('exit code') ? `\n${this.logTail()}` : ''
-      return Promise.reject(new Error(`peer ${this.index} is not running (${state.why})${lastWords}`))
+      return Promise.reject(new Error(`peer ${this.number} is not running (${state.why})${lastWords}`))
     }
     this.#requests += 1
     const id = this.#requests
@@ -190,7 +190,7 @@ export class Peer {
       const timer = setTimeout(() => {
         this.#waiting.delete(id)
         reject(
-          new Error(`peer ${this.index} did not answer "${kind}" within ${timeoutMs} ms\n${this.logTail()}`),
+          new Error(`peer ${this.number} did not answer "${kind}" within ${timeoutMs} ms\n${this.logTail()}`),
         )
       }, timeoutMs)
       this.#waiting.set(id, { resolve: resolve as (value: never) => void, reject, timer })
@@ -252,7 +252,7 @@ export class Peer {
     this.#state = { kind: 'stopped', why }
     this.#httpPort = undefined
     for (const id of [...this.#waiting.keys()]) {
-      this.#settle(id)?.reject(new Error(`peer ${this.index} ended (${why})\n${this.logTail()}`))
+      this.#settle(id)?.reject(new Error(`peer ${this.number} ended (${why})\n${this.logTail()}`))
     }
   }
 }

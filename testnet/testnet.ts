@@ -81,7 +81,7 @@ export interface TestnetOptions {
   /** URL of the module with the actors. Default {@link DEMO_ACTORS}. */
   readonly actors?: string
   /** Called at every start of a peer. */
-  readonly peer?: (index: number) => TestPeerOptions
+  readonly peer?: (number: number) => TestPeerOptions
   /**
    * `true` connects every pair of peers through proxies of the testnet, so that {@link Testnet.links} can cut and slow them.
    * `'packets'` gives each peer a network namespace of its own, where the kernel drops packets; needs `canLosePackets()`.
@@ -90,9 +90,9 @@ export interface TestnetOptions {
   readonly links?: boolean | 'packets' | 'published'
   /** Each peer serves the gateway that the module of its actors describes, behind {@link Testnet.front}. */
   readonly http?: FrontOptions | undefined
-  readonly onEvent?: (index: number, event: PeerEvent) => void
-  readonly onOperation?: (index: number, event: OperationEvent) => void
-  readonly onLoad?: (index: number, report: LoadReport) => void
+  readonly onEvent?: (number: number, event: PeerEvent) => void
+  readonly onOperation?: (number: number, event: OperationEvent) => void
+  readonly onLoad?: (number: number, report: LoadReport) => void
 }
 
 interface Start {
@@ -133,7 +133,7 @@ export class Testnet {
   readonly #options: TestnetOptions
   readonly #links: TestnetLinks | undefined
   readonly #reserved = new ReservedPorts()
-  /** By index, for peers whose links bring no address. */
+  /** By number, for peers whose links bring no address. */
   readonly #ports: number[] = []
   /** The newest secret of the mesh; undefined until it is founded. */
   #secret: { readonly text: string; readonly at: number } | undefined
@@ -144,19 +144,19 @@ export class Testnet {
     this.#options = options
     this.#links = links
     this.dir = options.dir ?? mkdtempSync(join(tmpdir(), 'mesh-testnet-'))
-    this.peers = Array.from({ length: size }, (_, index) => {
-      const peer = new Peer(index, join(this.dir, `peer-${index}`))
-      peer.onEvent = (event) => options.onEvent?.(index, event)
-      peer.onLoad = (report) => options.onLoad?.(index, report)
-      peer.onOperation = (event) => options.onOperation?.(index, event)
+    this.peers = Array.from({ length: size }, (_, number) => {
+      const peer = new Peer(number, join(this.dir, `peer-${number}`))
+      peer.onEvent = (event) => options.onEvent?.(number, event)
+      peer.onLoad = (report) => options.onLoad?.(number, report)
+      peer.onOperation = (event) => options.onOperation?.(number, event)
       return peer
     })
     this.front = options.http && new Front(this.peers, options.http)
     if (links !== undefined)
-      links.onRoutes = (index, routes) => {
+      links.onRoutes = (number, routes) => {
         // A peer that is starting or gone gets its routes at its next start.
-        if (this.peer(index).pid !== undefined)
-          void this.peer(index)
+        if (this.peer(number).pid !== undefined)
+          void this.peer(number)
             .request('routes', routes)
             .catch(() => {})
       }
@@ -170,15 +170,15 @@ export class Testnet {
 
   /** Starts every stopped peer: the first founds the mesh, the others join it. */
   async startAll(): Promise<void> {
-    const stopped = this.peers.filter((peer) => peer.state.kind === 'stopped').map((peer) => peer.index)
+    const stopped = this.peers.filter((peer) => peer.state.kind === 'stopped').map((peer) => peer.number)
     const founder = this.#secret === undefined ? stopped.shift() : undefined
     const founded = founder === undefined ? undefined : this.start(founder)
     const starting = stopped.values()
     // In each lane, one peer starts while the process of the next one loads its code.
     const lane = async (): Promise<void> => {
       let before = founded
-      for (const index of starting) {
-        const started = this.#start(index, { after: before })
+      for (const number of starting) {
+        const started = this.#start(number, { after: before })
         started.catch(() => {}) // It is awaited later, unless the one before it fails.
         await before
         before = started
@@ -192,44 +192,44 @@ export class Testnet {
    * Starts a stopped peer with its disk and port. `wipe`: as a new peer with an empty disk. `isLowest`: also with an ID
    * below all others.
    */
-  start(index: number, { wipe = false, isLowest = false } = {}): Promise<PeerSnapshot> {
-    return this.#start(index, { wipe, isLowest })
+  start(number: number, { wipe = false, isLowest = false } = {}): Promise<PeerSnapshot> {
+    return this.#start(number, { wipe, isLowest })
   }
 
-  async #start(index: number, { wipe, isLowest, after }: Start): Promise<PeerSnapshot> {
+  async #start(number: number, { wipe, isLowest, after }: Start): Promise<PeerSnapshot> {
     // Starts run in parallel. If one fails, the testnet ends, and the others must not add peers to it afterwards.
     if (this.#ended) throw new Error('this testnet has ended')
-    const peer = this.peer(index)
+    const peer = this.peer(number)
     const fresh = wipe || peer.starts === 0
     this.#readSecret()
     if (wipe) peer.wipe()
     if (isLowest) await this.#giveLowestId(peer)
-    const { actors = this.#options.actors ?? DEMO_ACTORS, ...own } = this.#options.peer?.(index) ?? {}
+    const { actors = this.#options.actors ?? DEMO_ACTORS, ...own } = this.#options.peer?.(number) ?? {}
     const crowded = crowding(this.peers.length)
     const getOptions = async () => {
       await after
       return {
         actors,
-        name: `peer-${index}`,
+        name: `peer-${number}`,
         ...(crowded && { settings: crowded.settings }),
-        ...(this.#links === undefined && { listen: [await this.#addressOf(index)] }),
+        ...(this.#links === undefined && { listen: [await this.#addressOf(number)] }),
         ...own,
-        ...this.#links?.options(index),
+        ...this.#links?.options(number),
         // A peer with a disk needs neither, because it knows its mesh.
         ...(fresh &&
           !own.join &&
-          this.#secret && { secret: this.#secret.text, join: this.#otherAddresses(index) }),
+          this.#secret && { secret: this.#secret.text, join: this.#otherAddresses(number) }),
       }
     }
-    const snapshot = await peer.start(getOptions, this.#links?.command(index))
+    const snapshot = await peer.start(getOptions, this.#links?.command(number))
     this.#readSecret()
     if (this.front !== undefined) await peer.serve(actors)
     return snapshot
   }
 
-  async #addressOf(index: number): Promise<string> {
-    this.#ports[index] ??= await this.#reserved.take()
-    return `127.0.0.1:${this.#ports[index]}`
+  async #addressOf(number: number): Promise<string> {
+    this.#ports[number] ??= await this.#reserved.take()
+    return `127.0.0.1:${this.#ports[number]}`
   }
 
   /** Any peer may have changed the secret. Unlike an invite, it lets a new peer connect while the mesh has no head. */
@@ -244,35 +244,35 @@ export class Testnet {
   /** Has a peer give the mesh a new secret. */
   rotateSecret = (by: number): Promise<undefined> => this.peer(by).request('rotate', undefined)
   /** Has a peer expel another one, whatever copies that has. Only a start with `wipe` brings it back, as a new peer. */
-  expel = (by: number, index: number): Promise<undefined> =>
-    this.peer(by).request('expel', { peer: this.peer(index).peerId ?? '' })
+  expel = (by: number, number: number): Promise<undefined> =>
+    this.peer(by).request('expel', { peer: this.peer(number).peerId ?? '' })
 
   /** Ends a peer gracefully, as for a restart of its machine. It hands nothing over, and its disk stays. */
-  stop = async (index: number): Promise<void> => void (await this.peer(index).stop('close'))
+  stop = async (number: number): Promise<void> => void (await this.peer(number).stop('close'))
   /** Makes a peer hand its actors over, leave, and end. */
-  leave = async (index: number): Promise<void> => void (await this.peer(index).stop('leave'))
-  kill = (index: number): Promise<void> => this.peer(index).kill()
-  freeze = (index: number): void => this.peer(index).freeze()
-  thaw = (index: number): void => this.peer(index).thaw()
+  leave = async (number: number): Promise<void> => void (await this.peer(number).stop('leave'))
+  kill = (number: number): Promise<void> => this.peer(number).kill()
+  freeze = (number: number): void => this.peer(number).freeze()
+  thaw = (number: number): void => this.peer(number).thaw()
 
   /**
    * Lets a peer's disk take only this many bytes more; needs {@link canFillDisk}. The next write beyond them fails, and
    * the peer stops by itself. {@link restart} gives the disk room again.
    */
-  fillDisk(index: number, spareBytes = 0): void {
-    const { pid, dir } = this.peer(index)
-    if (pid === undefined) throw new Error(`peer ${index} is not running`)
+  fillDisk(number: number, spareBytes = 0): void {
+    const { pid, dir } = this.peer(number)
+    if (pid === undefined) throw new Error(`peer ${number} is not running`)
     fillDisk(pid, dir, spareBytes)
   }
   /** Makes every sync of a peer take this many milliseconds longer, until it is set to 0 or the peer restarts. */
-  async slowDisk(index: number, syncMs: number): Promise<void> {
-    await this.peer(index).request('disk', { syncMs })
+  async slowDisk(number: number, syncMs: number): Promise<void> {
+    await this.peer(number).request('disk', { syncMs })
   }
 
   /** Kills a peer if it runs, and starts it again. */
-  async restart(index: number, options: { readonly wipe?: boolean } = {}): Promise<PeerSnapshot> {
-    await this.kill(index)
-    return this.start(index, options)
+  async restart(number: number, options: { readonly wipe?: boolean } = {}): Promise<PeerSnapshot> {
+    await this.kill(number)
+    return this.start(number, options)
   }
 
   /**
@@ -284,7 +284,7 @@ export class Testnet {
   async deploy(onStep?: (step: DeployStep) => void): Promise<readonly DeployStep[]> {
     if (this.#isDeploying) throw new Error('a deployment is under way: wait for its end')
     const frozen = this.peers.find(({ state }) => state.kind === 'frozen')
-    if (frozen) throw new Error(`peer ${frozen.index} is frozen: thaw or kill it before a deployment`)
+    if (frozen) throw new Error(`peer ${frozen.number} is frozen: thaw or kill it before a deployment`)
     this.#isDeploying = true
     try {
       return await deploy(this, onStep)
@@ -295,7 +295,7 @@ export class Testnet {
 
   /** Calls an actor through a peer. Rejects with an error that has the node's `code`. */
   call(
-    index: number,
+    number: number,
     type: string,
     name: string,
     method: string,
@@ -303,7 +303,7 @@ export class Testnet {
     timeoutMs?: number,
   ): Promise<unknown> {
     const body = { type, name, method, args, ...(timeoutMs !== undefined && { timeoutMs }) }
-    return this.peer(index).request('call', body, (timeoutMs ?? 55_000) + 5_000)
+    return this.peer(number).request('call', body, (timeoutMs ?? 55_000) + 5_000)
   }
 
   /**
@@ -311,7 +311,7 @@ export class Testnet {
    * the module of the actors must export it. Sends and the other members of a node's references are missing.
    */
   actor<A extends AnyActor>(
-    index: number,
+    number: number,
     type: ActorClass<A>,
     name: string,
     { timeoutMs }: Pick<CallOptions, 'timeoutMs'> = {},
@@ -319,52 +319,52 @@ export class Testnet {
     const methodOf =
       (method: string) =>
       (...args: unknown[]) =>
-        this.call(index, type.actorName ?? type.name, name, method, args, timeoutMs)
+        this.call(number, type.actorName ?? type.name, name, method, args, timeoutMs)
     return new Proxy({} as TestnetRef<A>, {
       get: (_target, method) =>
         typeof method === 'symbol' || NOT_METHODS.has(method) ? undefined : methodOf(method),
     })
   }
 
-  createActor(index: number, type: string, name: string): Promise<undefined> {
-    return this.peer(index).request('createActor', { type, name })
+  createActor(number: number, type: string, name: string): Promise<undefined> {
+    return this.peer(number).request('createActor', { type, name })
   }
-  deleteActor(index: number, type: string, name: string, options: DeleteOptions = {}): Promise<undefined> {
-    return this.peer(index).request('deleteActor', { type, name, options })
+  deleteActor(number: number, type: string, name: string, options: DeleteOptions = {}): Promise<undefined> {
+    return this.peer(number).request('deleteActor', { type, name, options })
   }
 
   /** Starts a load from within a peer, which is reported to `onLoad`. */
-  load(index: number, plan: LoadPlan): Promise<undefined> {
-    return this.peer(index).request('load', plan)
+  load(number: number, plan: LoadPlan): Promise<undefined> {
+    return this.peer(number).request('load', plan)
   }
-  unload(index: number): Promise<undefined> {
-    return this.peer(index).request('unload', undefined)
+  unload(number: number): Promise<undefined> {
+    return this.peer(number).request('unload', undefined)
   }
 
-  peer(index: number): Peer {
-    const peer = this.peers[index]
-    if (peer === undefined) throw new RangeError(`there is no peer ${index} among ${this.peers.length}`)
+  peer(number: number): Peer {
+    const peer = this.peers[number]
+    if (peer === undefined) throw new RangeError(`there is no peer ${number} among ${this.peers.length}`)
     return peer
   }
 
   /** The view of one running peer. */
-  status(index: number): Promise<PeerSnapshot> {
-    return this.peer(index).snapshot()
+  status(number: number): Promise<PeerSnapshot> {
+    return this.peer(number).snapshot()
   }
 
   /** The views of all peers. Those that are stopped, frozen or stuck have none. */
   views(): Promise<readonly PeerView[]> {
     return Promise.all(
       this.peers.map(async (peer): Promise<PeerView> => {
-        const { state, index, peerId } = peer
+        const { state, number, peerId } = peer
         const process = state.kind === 'stopped' ? state.why : state.kind
         const seen = state.kind === 'running' ? await peer.snapshot().catch(() => undefined) : undefined
-        return { index, process, peerId, seen }
+        return { number, process, peerId, seen }
       }),
     )
   }
 
-  /** The index of the running peer that hosts an actor, according to a majority of the answering peers. */
+  /** The number of the running peer that hosts an actor, according to a majority of the answering peers. */
   hostOf(views: readonly PeerView[], type: string, name: string): number {
     const votes = answering(views).map(({ seen }) => groupOf(seen, type, name)?.peer?.peerId)
     return this.#elected(votes, `host of ${type}/${name}`)
@@ -379,9 +379,9 @@ export class Testnet {
 
   #elected(votes: readonly (string | undefined)[], what: string): number {
     const winner = votes.find((vote) => votes.filter((each) => each === vote).length * 2 > votes.length)
-    const index = this.peers.findIndex((peer) => winner !== undefined && peer.peerId === winner)
-    if (index === -1) throw new Error(`the peers do not agree on the ${what}: ${votes.join(', ')}`)
-    return index
+    const number = this.peers.findIndex((peer) => winner !== undefined && peer.peerId === winner)
+    if (number === -1) throw new Error(`the peers do not agree on the ${what}: ${votes.join(', ')}`)
+    return number
   }
 
   /** Waits until the running peers see exactly each other and agree on a head. */
@@ -390,10 +390,10 @@ export class Testnet {
   }
 
   /** Waits until every running peer considers this one gone. */
-  noticed(index: number, timeoutMs?: number): Promise<readonly PeerView[]> {
-    const lost = this.peer(index).peerId ?? ''
+  noticed(number: number, timeoutMs?: number): Promise<readonly PeerView[]> {
+    const lost = this.peer(number).peerId ?? ''
     return this.waitUntil(
-      `the others notice that peer ${index} is gone`,
+      `the others notice that peer ${number} is gone`,
       (views) => answering(views).every(({ seen }) => !aliveIn(seen).includes(lost)),
       timeoutMs,
     )
@@ -429,8 +429,8 @@ export class Testnet {
       await rm(path, { recursive: true, force: true, maxRetries: 3 })
   }
 
-  async #giveLowestId({ index, dir }: Peer): Promise<void> {
-    const others = this.peers.flatMap((peer) => (peer.index === index ? [] : [peer.peerId ?? '']))
+  async #giveLowestId({ number, dir }: Peer): Promise<void> {
+    const others = this.peers.flatMap((peer) => (peer.number === number ? [] : [peer.peerId ?? '']))
     await chooseIdentity(dir, (id) => others.every((other) => id < other))
   }
 
@@ -443,11 +443,11 @@ export class Testnet {
   }
 
   #dump(title: string, views: readonly PeerView[]): string {
-    const tails = this.peers.map((peer) => `--- log of peer ${peer.index}\n${peer.logTail()}`)
+    const tails = this.peers.map((peer) => `--- log of peer ${peer.number}\n${peer.logTail()}`)
     return [title, ...views.map(dumpView), ...tails].join('\n')
   }
 
-  #otherAddresses(index: number): readonly string[] {
-    return this.peers.filter((peer) => peer.index !== index).flatMap((peer) => peer.addresses)
+  #otherAddresses(number: number): readonly string[] {
+    return this.peers.filter((peer) => peer.number !== number).flatMap((peer) => peer.addresses)
   }
 }

@@ -31,13 +31,13 @@ test.each(PLACES)(
     writeFileSync(join(dir, `${place}.armed`), '')
     // A killed peer is started again, even if it was just starting.
     const isUp = async (views: readonly PeerView[]): Promise<boolean> => {
-      for (const { index, state } of net.peers)
-        if (state.kind === 'stopped') await net.start(index).catch(() => {})
+      for (const { number, state } of net.peers)
+        if (state.kind === 'stopped') await net.start(number).catch(() => {})
       return views.every(({ seen }) => seen !== undefined && isWhole(seen))
     }
     const whole = (): Promise<unknown> => net.waitUntil('all are up, and every actor has its copies', isUp)
-    for (const { index } of net.peers) {
-      await net.stop(index)
+    for (const { number } of net.peers) {
+      await net.stop(number)
       await whole()
     }
     await net.waitUntil('a host was killed', async (views) => {
@@ -50,7 +50,7 @@ test.each(PLACES)(
 
     const host = net.hostOf(await net.views(), 'Book', names[0]!)
     await net.kill(host)
-    const other = net.peers.find(({ index }) => index !== host)!.index
+    const other = net.peers.find(({ number }) => number !== host)!.number
     for (const name of names)
       expect(await net.call(other, 'Book', name, 'all')).toEqual({
         lines: [...migrated(name), 'third'],
@@ -64,9 +64,9 @@ test('an upgrade under load, half-way and back: no call fails, is lost, or takes
   const acks: Ack[] = []
   const failures: string[] = []
   // The last peer only makes calls, and is never restarted.
-  const peer = (index: number) => ({
-    actors: module(newer.has(index) ? 'register-v2' : 'register-v1').href,
-    host: index < 3,
+  const peer = (number: number) => ({
+    actors: module(newer.has(number) ? 'register-v2' : 'register-v1').href,
+    host: number < 3,
     control: true,
   })
   const net = await createTestnet(4, {
@@ -84,21 +84,21 @@ test('an upgrade under load, half-way and back: no call fails, is lost, or takes
     net.waitUntil('every actor has its copies', (views) =>
       views.every(({ seen }) => seen !== undefined && isWhole(seen)),
     )
-  const change = async (index: number, isNewer: boolean): Promise<void> => {
-    await net.leave(index)
-    if (isNewer) newer.add(index)
-    else newer.delete(index)
-    await net.start(index)
+  const change = async (number: number, isNewer: boolean): Promise<void> => {
+    await net.leave(number)
+    if (isNewer) newer.add(number)
+    else newer.delete(number)
+    await net.start(number)
     await whole()
   }
-  for (const index of [0, 1]) await change(index, true)
+  for (const number of [0, 1]) await change(number, true)
   expect(await net.call(3, 'Register', names[0]!, 'count')).toBeGreaterThan(0) // some actors are migrated by now
   const back = () =>
     new ControlClient(net.peer(0).dir).send('POST /v1/migrate', { type: 'Register', to: 0, waitMs: 1000 })
   await expect
     .poll(back, { timeout: 60_000 })
     .toMatchObject({ hasEnded: true, status: { version: 0, phase: 'done' } })
-  for (const index of [0, 1]) await change(index, false)
+  for (const number of [0, 1]) await change(number, false)
   await net.unload(3)
 
   expect(failures).toEqual([])

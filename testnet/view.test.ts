@@ -23,7 +23,7 @@ const seen = (ids: readonly string[], head = 'A'): PeerSnapshot => ({
   reports: [],
 })
 const view = (peerId: string, snapshot: PeerSnapshot | undefined, process = 'running'): PeerView => ({
-  index: 0,
+  number: 0,
   peerId,
   process,
   seen: snapshot,

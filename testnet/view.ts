@@ -8,7 +8,7 @@ import type { PeerSnapshot } from './ipc.ts'
 
 /** One peer: its process, and what it knows when it answers. */
 export interface PeerView {
-  readonly index: number
+  readonly number: number
   /** `running`, `frozen`, or why it stopped. */
   readonly process: string
   readonly peerId: string | undefined
@@ -24,8 +24,8 @@ export interface PeerGlimpse {
   readonly actors: number
   readonly head: boolean
 }
-export const glimpse = ({ index, process, seen }: PeerView): PeerGlimpse => ({
-  name: `peer-${index}`,
+export const glimpse = ({ number, process, seen }: PeerView): PeerGlimpse => ({
+  name: `peer-${number}`,
   process,
   actors: seen?.status.actorsHere ?? 0,
   head: seen?.status.isHead ?? false,
@@ -72,7 +72,7 @@ export function groupOf({ groups }: SeenMesh, type: string, name: string): Group
   const alike = groups.filter((group) => group.type === type)
   return (
     alike.find((group) => group.name === name) ??
-    alike.find(({ shard }) => shard && shard.index === shardNumberOf(actorKey(type, name), shard.of))
+    alike.find(({ shard }) => shard && shard.number === shardNumberOf(actorKey(type, name), shard.of))
   )
 }
 
@@ -138,7 +138,7 @@ const end = (id: string | undefined): string => (id === undefined ? 'unknown' : 
 
 /** Some lines per peer: its process, its status, its members, where its registry has the actors. */
 export function dumpView(view: PeerView): string {
-  const title = `peer ${view.index} (${end(view.peerId)}): ${view.process}`
+  const title = `peer ${view.number} (${end(view.peerId)}): ${view.process}`
   if (view.seen === undefined) return view.process === 'running' ? `${title}, does not answer` : title
   const { status, members, groups, reports } = view.seen
   const owners = new Map<string, number>()

@@ -71,13 +71,13 @@ export async function runDiskUse(plan: DiskUsePlan): Promise<DiskUse> {
   }
 
   const since = performance.now()
-  for (const { index } of net.peers)
-    await net.load(index, {
+  for (const { number } of net.peers)
+    await net.load(number, {
       type: 'Board',
       method: 'put',
       names,
       perSecond: CALLS_PER_SECOND,
-      prefix: `from-${index}`,
+      prefix: `from-${number}`,
       timeoutMs: 60_000,
     })
   let nextReport = calls / 20
@@ -89,7 +89,7 @@ export async function runDiskUse(plan: DiskUsePlan): Promise<DiskUse> {
     const each = usages.map(({ total }) => `${round(total / MIB)} MiB`).join(', ')
     say(`${round((performance.now() - since) / 1000)} s: ${acknowledged} calls, ${each} ${mixOf(usages)}`)
   }
-  await Promise.all(net.peers.map(({ index }) => net.unload(index)))
+  await Promise.all(net.peers.map(({ number }) => net.unload(number)))
   const seconds = (performance.now() - since) / 1000
   const final = await quiescent(net, sample)
   say(`quiet: ${mixOf(final)}`)
@@ -143,7 +143,7 @@ async function quiescent(net: Testnet, sample: () => Promise<readonly Usage[]>):
     const before = usages
     usages = await sample()
     const moved = net.peers.some(
-      ({ index }) => Math.abs(before[index]!.total - usages[index]!.total) > MIB / 4,
+      ({ number }) => Math.abs(before[number]!.total - usages[number]!.total) > MIB / 4,
     )
     still = moved ? 0 : still + 1
   }

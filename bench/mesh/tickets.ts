@@ -66,7 +66,7 @@ export const hasThreeCopies = (): boolean => node.status().registryReplicas >= 3
 /** The name of the owner of each shard. */
 export function owners(type: Tickets['type']): readonly string[] {
   const groups = node.groups().filter((group) => group.type === type && group.shard)
-  const ownerOf = (n: number) => groups.find(({ shard }) => shard!.index === n)?.peer?.name ?? 'host-0'
+  const ownerOf = (n: number) => groups.find(({ shard }) => shard!.number === n)?.peer?.name ?? 'host-0'
   return Array.from({ length: groups[0]!.shard!.of }, (_, n) => ownerOf(n))
 }
 

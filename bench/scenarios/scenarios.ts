@@ -129,9 +129,9 @@ export const SCENARIOS = {
     text: 'a new peer with the lowest ID joins while the head, or another host, is cut off',
     kind: 'isolate-host',
     lastsMs: CUT_MS,
-    prepare: (net) => net.leave(net.peers.at(-1)!.index),
+    prepare: (net) => net.leave(net.peers.at(-1)!.number),
     choose: cast((target, { head, host }, draws) => {
-      const newcomer = target.net.peers.at(-1)!.index
+      const newcomer = target.net.peers.at(-1)!.number
       const { peers, links } = cutOff([draws[1]! < 0.5 ? head : host], target)
       return {
         peers: [...peers, newcomer],
@@ -153,7 +153,7 @@ export const SCENARIOS = {
     peers: 3,
     links: 'published',
     choose: ({ net }) => {
-      const [seed, ...rest] = net.peers.map(({ index }) => index)
+      const [seed, ...rest] = net.peers.map(({ number }) => number)
       const peers = [...rest, seed!]
       return {
         peers,

@@ -11,7 +11,7 @@ export async function founding({ peers, times, say, teardown }: Trial): Promise<
   const [meshes, wrong, uncutMs]: [number[], string[], number[]] = [[], [], []]
   for (let round = 0; round < times; round++) {
     const links = (await linksFor(peers, { links: 'published' }))!
-    const join = Array.from({ length: peers }, (_, index) => links.options(index).announce![0]!)
+    const join = Array.from({ length: peers }, (_, number) => links.options(number).announce![0]!)
     const secret = randomBytes(32).toString('hex')
     const net = new Testnet(peers, { peer: () => ({ expect: 3, secret, join }) }, links)
     teardown(() => net.end())
@@ -19,13 +19,13 @@ export async function founding({ peers, times, say, teardown }: Trial): Promise<
       const usualMs = uncutMs.at(-1)!
       const afterMs = round % 3 === 1 ? 0 : usualMs * (0.6 + 0.4 * Math.random())
       await sleep(afterMs)
-      links.isolate(Array.from({ length: Math.floor(peers / 2) }, (_, index) => index))
+      links.isolate(Array.from({ length: Math.floor(peers / 2) }, (_, number) => number))
       await sleep(usualMs - afterMs + CUT_MS)
       links.healAll()
     }
     const began = performance.now()
     const [starts] = await Promise.all([
-      Promise.all(net.peers.map(({ index }) => net.start(index))),
+      Promise.all(net.peers.map(({ number }) => net.start(number))),
       round % 3 > 0 && cut(),
     ])
     if (round % 3 === 0) uncutMs.push(performance.now() - began)

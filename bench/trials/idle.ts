@@ -54,12 +54,12 @@ export async function idle({ peers, minutes, say, teardown }: Trial): Promise<Ou
 }
 
 async function sample(net: Testnet, atS: number): Promise<Sample> {
-  const peers = answering(await net.views()).map(({ index, seen: { status } }): PeerSample => {
+  const peers = answering(await net.views()).map(({ number, seen: { status } }): PeerSample => {
     const { memory, messages } = status
     return {
       rssMb: round(memory.rss / 2 ** 20),
       heapMb: round(memory.heapUsed / 2 ** 20, 1),
-      cpuS: cpuSeconds(net.peer(index).pid as number),
+      cpuS: cpuSeconds(net.peer(number).pid as number),
       ...messages,
       head: status.isHead,
     }

@@ -17,11 +17,11 @@ export async function replacement({ peers, megabytes, say, teardown }: Trial): P
   const load = new LedgerLoad(NAMES)
   const net = new Testnet(peers, {
     actors: new URL('./replacement-actors.ts', import.meta.url).href,
-    peer: (index) => ({ expect: peers, secret, join, listen: [join[index]!], metrics: metrics[index]! }),
+    peer: (number) => ({ expect: peers, secret, join, listen: [join[number]!], metrics: metrics[number]! }),
     onLoad: load.onLoad,
   })
   teardown(() => net.end())
-  const starts = await Promise.all(net.peers.map(({ index }) => net.start(index)))
+  const starts = await Promise.all(net.peers.map(({ number }) => net.start(number)))
   await untilReady(metrics[0]!)
 
   const call = (through: number, n: number, method: string, ...args: unknown[]) =>
@@ -35,21 +35,21 @@ export async function replacement({ peers, megabytes, say, teardown }: Trial): P
     if (found !== digests[n]) wrong.push(`actor-${n}: ${found}`)
   }
 
-  for (const { index } of net.peers) await load.begin(net, index)
+  for (const { number } of net.peers) await load.begin(net, number)
   await untilReady(metrics.at(-1)!)
   const readyMs: number[] = []
   for (let step = 0; step < 2 * peers; step++) {
-    const index = step % peers
-    await net.kill(index)
+    const number = step % peers
+    await net.kill(number)
     const since = performance.now()
     await Promise.all(
-      Array.from({ length: SAMPLE }, () => check(index + 1, Math.floor(Math.random() * digests.length))),
+      Array.from({ length: SAMPLE }, () => check(number + 1, Math.floor(Math.random() * digests.length))),
     )
-    const starting = net.start(index, { wipe: true }).then((seen) => {
+    const starting = net.start(number, { wipe: true }).then((seen) => {
       starts.push(seen)
-      return load.begin(net, index)
+      return load.begin(net, number)
     })
-    await Promise.all([starting, untilReady(metrics[index]!)])
+    await Promise.all([starting, untilReady(metrics[number]!)])
     readyMs.push(round(performance.now() - since))
     say(`replacement ${step + 1} is ready ${readyMs.at(-1)} ms after the kill`)
   }

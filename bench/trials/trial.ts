@@ -38,7 +38,7 @@ export interface Outcome {
 export const NAMES: readonly string[] = Array.from({ length: 12 }, (_, i) => `ledger-${i}`)
 
 export const running = (net: Testnet): readonly number[] =>
-  net.peers.filter((peer) => peer.state.kind === 'running').map((peer) => peer.index)
+  net.peers.filter((peer) => peer.state.kind === 'running').map((peer) => peer.number)
 
 /** Adds one token to every ledger. The running peers take turns as callers. */
 export async function addToAll(net: Testnet, token: string, names: readonly string[] = NAMES): Promise<void> {

@@ -26,13 +26,13 @@ async function killAll(
   say: (line: string) => void,
   wipe: boolean,
 ): Promise<Outcome> {
-  for (const index of running(net))
-    await net.load(index, {
+  for (const number of running(net))
+    await net.load(number, {
       type: 'Ledger',
       method: 'add',
       names: NAMES,
       perSecond: PER_SECOND,
-      prefix: `p${index}.${net.peer(index).starts}`,
+      prefix: `p${number}.${net.peer(number).starts}`,
       timeoutMs: 30_000,
     })
   await sleep(LOAD_MS)
@@ -43,8 +43,8 @@ async function killAll(
   const victim = net.peers.findIndex(({ peerId }) => peerId === replica?.peerId)
   await Promise.all(net.peers.map((peer) => peer.kill()))
   const since = performance.now()
-  const others = net.peers.map(({ index }) => index).filter((index) => !wipe || index !== victim)
-  await Promise.all(others.map((index) => net.start(index)))
+  const others = net.peers.map(({ number }) => number).filter((number) => !wipe || number !== victim)
+  await Promise.all(others.map((number) => net.start(number)))
   if (wipe) await net.start(victim, { wipe: true })
   await net.settled(60_000)
   const settledMs = round(performance.now() - since)

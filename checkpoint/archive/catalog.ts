@@ -23,7 +23,7 @@ const READS_AT_ONCE = 32
 export interface ArchivedLog extends LogEntry {
   readonly class: 'journal' | 'registry'
   /** A journal's ordinal. The logs of the registry are numbered as they come. */
-  readonly order: number
+  readonly ordinal: number
   /** Of a registry log: the stamp of its snapshot. */
   readonly begunAt?: number | undefined
   /** No moment from this stamp on needs it. */
@@ -33,7 +33,7 @@ export interface ArchivedLog extends LogEntry {
 /** All blocks up to `stamp`, and the commands up to it in the first `blocks` of the registry log with that ordinal. */
 export interface Cut {
   readonly stamp: number
-  readonly order: number
+  readonly ordinal: number
   readonly blocks: number
 }
 
@@ -76,7 +76,7 @@ const manifest = object<Manifest>({
   spans: list(
     object<Span>({
       from: count,
-      to: optional(object<Cut>({ stamp: storedStamp, order: count, blocks: count })),
+      to: optional(object<Cut>({ stamp: storedStamp, ordinal: count, blocks: count })),
       gap: optional(text()),
     }),
   ),
@@ -88,7 +88,7 @@ const manifest = object<Manifest>({
     object<Change>({
       ...LOG_ENTRY,
       class: oneOf('journal', 'registry'),
-      order: count,
+      ordinal: count,
       begunAt: optional(count),
       retiredAt: optional(count),
       kept: count,

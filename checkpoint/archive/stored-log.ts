@@ -1,9 +1,9 @@
 // A log in an archive. Its blocks are uploaded as they come, in chunks. When it has ended, it gets an inventory:
 //
-//     logs/<key>/0-…       a chunk: frames of about 128 KiB, each a part with whole blocks
-//     logs/<key>/57-…      the next chunk, from block 57 on
-//     logs/<key>/pages-…   the table of all frames, and pages that list the blocks of each actor, in the order of the names
-//     logs/<key>/index-…   the first name of each page
+//     logs/<key>/0-…          a chunk: frames of about 128 KiB, each a part with whole blocks
+//     logs/<key>/57-…         the next chunk, from block 57 on
+//     logs/<key>/pages-…      the table of all frames, and pages that list the blocks of each actor, in the order of the names
+//     logs/<key>/inventory-…  the first name of each page
 //
 // So the records of one actor cost the inventory, a page, the table and their own frames, however large the log is.
 // The format is the same in a bucket, in a backup file, and for the retained logs in a data directory.
@@ -44,7 +44,7 @@ export interface LogEntry {
   readonly stamp: number
   /** Empty once it has an inventory. */
   readonly frames: readonly Frame[]
-  readonly index?: Part | undefined
+  readonly inventory?: Part | undefined
 }
 export const LOG_ENTRY: Fields<LogEntry> = {
   key: text(),
@@ -53,7 +53,7 @@ export const LOG_ENTRY: Fields<LogEntry> = {
   plainBytes: count,
   stamp: storedStamp,
   frames: list(frame),
-  index: optional(part),
+  inventory: optional(part),
 }
 
 export const emptyLog = (key: LogKey): LogEntry => ({
@@ -207,8 +207,8 @@ export class LogUpload {
       pages: pages.map((each, n) => [each[0]![0], parts[n + 1]!]),
       unreadable: names.unreadable,
     }
-    const root = await this.#store.writeValues(`${path}index`, [content])
-    return { ...entry, bytes: entry.bytes + sizeOf([...parts, ...root]), frames: [], index: root[0]! }
+    const root = await this.#store.writeValues(`${path}inventory`, [content])
+    return { ...entry, bytes: entry.bytes + sizeOf([...parts, ...root]), frames: [], inventory: root[0]! }
   }
 
   async #allNames(earlier: Source | undefined): Promise<Names> {
@@ -300,7 +300,7 @@ export class StoredLog {
   /** The actors of a journal in that span, in order, some at a time. Without an inventory, it reads the whole log once. */
   async *names({ from, to }: NameSpan): AsyncGenerator<readonly NameBlocks[]> {
     const inSpan = (rows: Iterable<NameBlocks>) => [...rows].filter(([actor]) => actor >= from && actor < to)
-    if (this.entry.index === undefined) {
+    if (this.entry.inventory === undefined) {
       this.#scanned ??= this.#scanNames()
       const names = this.#readable(await this.#scanned)
       return yield inSpan(names.blocks).sort(([a], [b]) => (a < b ? -1 : 1))
@@ -322,13 +322,13 @@ export class StoredLog {
   /** All parts of the log. */
   async parts(): Promise<readonly Part[]> {
     const frames = (await this.frames()).map(([each]) => each)
-    if (this.entry.index === undefined) return frames
+    if (this.entry.inventory === undefined) return frames
     const content = await this.#readInventory()
-    return [...frames, content.frames, ...content.pages.map(([, each]) => each), this.entry.index]
+    return [...frames, content.frames, ...content.pages.map(([, each]) => each), this.entry.inventory]
   }
 
   frames(): Promise<readonly Frame[]> {
-    if (this.entry.index === undefined) return Promise.resolve(this.entry.frames)
+    if (this.entry.inventory === undefined) return Promise.resolve(this.entry.frames)
     this.#frames ??= this.#readInventory().then(
       async ({ frames }) => (await this.#store.read([frames], list(frame)))[0]!,
     )
@@ -336,7 +336,7 @@ export class StoredLog {
   }
 
   #readInventory(): Promise<Inventory> {
-    this.#inventory ??= this.#store.read([this.entry.index!], inventory).then(([content]) => content!)
+    this.#inventory ??= this.#store.read([this.entry.inventory!], inventory).then(([content]) => content!)
     return this.#inventory
   }
 

@@ -299,7 +299,7 @@ describe('actor log', () => {
     const last = log.sequence
     const asked = log.writeSnapshot()
     expect(log.sequence).toBe(last)
-    expect(log.take(J).map(({ head }) => [head.sequence, head.kind])).toEqual([[last, 'release']])
+    expect(log.take(J).map(({ head }) => [head.sequence, head.kind])).toEqual([[last, 'handOver']])
     log.acknowledged(last, J, 0)
     await Promise.all([handedOver, asked])
     void log.writeSnapshot()
@@ -312,7 +312,7 @@ describe('actor log', () => {
     const [first] = log.take(J)
     log.rolled(J)
     const [again] = log.take(J)
-    expect(again!.head.kind).toBe('release')
+    expect(again!.head.kind).toBe('handOver')
     log.acknowledged(first!.head.sequence, J, 0)
     await new Promise(setImmediate)
     log.acknowledged(again!.head.sequence, J, 1)

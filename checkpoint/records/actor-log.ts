@@ -547,7 +547,7 @@ export class ActorLog implements RecordSource {
   }
 
   /** Adds a record without a change. */
-  #pushUpkeep(kind: 'snapshot' | 'release'): void {
+  #pushUpkeep(kind: 'snapshot' | 'handOver'): void {
     const sequence = this.#sequence + 1
     if (this.isSmall) return this.#push({ sequence, kind })
     const answers = this.wakeAt === undefined ? undefined : this.unrecorded
@@ -559,7 +559,7 @@ export class ActorLog implements RecordSource {
 
   /** Writes the last record of this epoch. Resolves with its position once no rewrite is in flight [hand-over-is-last]. */
   async handOver(): Promise<Position> {
-    this.#pushUpkeep('release')
+    this.#pushUpkeep('handOver')
     while (this.#durable < this.#sequence) await this.whenDurable(this.#sequence)
     return this.#position!
   }
@@ -572,7 +572,7 @@ export class ActorLog implements RecordSource {
     if (this.#journal !== journal || this.#unacknowledged.length === 0) return
     if (this.#failure !== undefined || this.#making !== undefined) return
     if (this.#pending.length > 0) this.#ask()
-    else this.#pushUpkeep(this.#isHandedOver ? 'release' : 'snapshot')
+    else this.#pushUpkeep(this.#isHandedOver ? 'handOver' : 'snapshot')
   }
 
   /**
@@ -636,7 +636,7 @@ export class ActorLog implements RecordSource {
     first?.copy.letGo()
     this.#copies.prune()
     if (records !== undefined) return records
-    const kind = pending.some((item) => item.kind === 'release') ? 'release' : 'snapshot'
+    const kind = pending.some((item) => item.kind === 'handOver') ? 'handOver' : 'snapshot'
     return this.#takeSnapshot({ ...this.#options.life, sequence: last.sequence, kind }, pending, journal)
   }
 
@@ -833,7 +833,7 @@ export class ActorLog implements RecordSource {
   cutOff(): void {
     if (this.#failure !== undefined) return
     // If a hand-over record was cut off, its replacement is a hand-over record, too.
-    const kind = this.#isHandedOver ? 'release' : 'snapshot'
+    const kind = this.#isHandedOver ? 'handOver' : 'snapshot'
     this.#journal = undefined
     if (!this.isSmall && this.#making === undefined && this.written !== undefined) {
       if (this.#pending.length === 0) this.#pushUpkeep(kind)
@@ -847,11 +847,11 @@ export class ActorLog implements RecordSource {
   #push(item: Pending, deferred = false): void {
     if (this.#failure !== undefined) throw this.#failure.error
     invariant(
-      !this.#isHandedOver || item.kind === 'release',
+      !this.#isHandedOver || item.kind === 'handOver',
       'no commit after a hand-over',
       this.#options.owner,
     )
-    if (item.kind === 'release') this.#isHandedOver = true
+    if (item.kind === 'handOver') this.#isHandedOver = true
     this.#sequence = item.sequence
     if (item.sequence === 1 && item.change === undefined)
       this.#first = {
@@ -867,8 +867,8 @@ export class ActorLog implements RecordSource {
     this.#pendingBytes += sizeOf(item)
     // Too many deferred changes collapse into one pending snapshot.
     if (!this.#chain.isTooLongWith(this.#pending.length, this.#pendingBytes)) return
-    const isHandOver = this.#pending.some(({ kind }) => kind === 'release')
-    this.#pending = [{ sequence: item.sequence, kind: isHandOver ? 'release' : 'snapshot' }]
+    const isHandOver = this.#pending.some(({ kind }) => kind === 'handOver')
+    this.#pending = [{ sequence: item.sequence, kind: isHandOver ? 'handOver' : 'snapshot' }]
     this.#pendingBytes = 0
   }
 
@@ -899,7 +899,7 @@ export class ActorLog implements RecordSource {
         key,
         fields,
         unrecorded: asDelta?.unrecorded,
-        isHandOver: kind === 'release',
+        isHandOver: kind === 'handOver',
       }
       const text = encodeDelta(delta)
       const isFirst = base !== undefined && records.length === 0

@@ -23,7 +23,7 @@ test('[ciphertext-bound-to-place] a text can be decrypted at its own place, and 
     incarnation: fc.integer({ min: 0, max: 2 }),
     epoch: fc.integer({ min: 0, max: 2 }),
     sequence: fc.integer({ min: 0, max: 20 }),
-    kind: fc.constantFrom<RecordKind>('snapshot', 'delta', 'release'),
+    kind: fc.constantFrom<RecordKind>('snapshot', 'delta', 'handOver'),
   })
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), places, places, (bytes, written, read) => {

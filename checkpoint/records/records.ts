@@ -40,8 +40,8 @@ const PREFIX_BYTES = 5
 /** Small enough for other records to pass between the parts of a large snapshot, large enough that there are few parts. */
 export const PART_BYTES = 1024 * 1024
 
-/** A `release` is a hand-over record: a snapshot after which the actor writes nothing more in this epoch. */
-export type RecordKind = 'snapshot' | 'delta' | 'release'
+/** A `handOver` is a snapshot after which the actor writes nothing more in this epoch. */
+export type RecordKind = 'snapshot' | 'delta' | 'handOver'
 
 /** The `wakeAt` of an actor that stays passivated until it is called. */
 export const NEVER = Number.MAX_SAFE_INTEGER
@@ -149,7 +149,7 @@ export interface DeltaBody {
   readonly restated?: readonly Restated[] | undefined
   /** Replaces {@link SnapshotBody.unrecorded}. */
   readonly unrecorded?: CallTableData | undefined
-  /** It stands for a record of the kind `release`. */
+  /** It stands for a record of the kind `handOver`. */
   readonly isHandOver?: boolean | undefined
   /** Replaces {@link SnapshotBody.fields}. */
   readonly fields?: readonly string[] | undefined
@@ -210,7 +210,7 @@ type HeaderLine = [
   (Place | null)?,
   (Base | null)?,
 ]
-const KINDS: readonly RecordKind[] = ['snapshot', 'delta', 'release']
+const KINDS: readonly RecordKind[] = ['snapshot', 'delta', 'handOver']
 
 // Most actors do not have the last fields, which are left out then.
 

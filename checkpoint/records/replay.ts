@@ -132,7 +132,7 @@ export function* replaying(
       }
       for (const change of delta.taskQueue) taskQueue.apply(change) // [task-queue-replays]: the live actor has made the same steps
       unrecorded = delta.unrecorded ?? unrecorded
-      kind = delta.isHandOver ? 'release' : 'delta'
+      kind = delta.isHandOver ? 'handOver' : 'delta'
       endsWithCall = delta.calls.length > 0
     }
   return {

@@ -47,7 +47,7 @@ export interface Origin {
   /** The name and the calendar of the declared job, if it is a run of one. */
   readonly job?: readonly [name: string, cron: string, timeZone: string] | undefined
   /** Somebody has asked for that run, so it also begins in a paused mesh. */
-  readonly isOrdered?: boolean | undefined
+  readonly isRequested?: boolean | undefined
   /** Its name, if it was a call that its actor could not finish. */
   readonly call?: string | undefined
   /** The key of that call. */
@@ -273,7 +273,7 @@ const origin = object<Origin>({
   alarm: optional(name),
   call: optional(name),
   job: optional(tuple<NonNullable<Origin['job']>>(name, name, name)),
-  isOrdered: optional(flag),
+  isRequested: optional(flag),
   key: optional(callKey),
   resumes: optional(callId),
   send: optional(firstSend),

@@ -25,7 +25,7 @@ import { afterKill, WatchedDisk } from './test-support/watched-disk.ts'
 
 const open = (directory: string, options: Partial<HypercoreStoreOptions> = {}) =>
   openHypercoreStore({ directory, random: () => randomBytes(16).toString('hex'), ...options })
-const hardStateOf = (key: LogKey) => ({ key, class: 'journal', order: 1 }) as const
+const hardStateOf = (key: LogKey) => ({ key, class: 'journal', ordinal: 1 }) as const
 const DAMAGED = { code: 'STORE_DAMAGED' }
 
 afterEach(() => void vi.restoreAllMocks())

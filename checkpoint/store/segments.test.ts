@@ -26,7 +26,7 @@ async function open(directory: string): Promise<LogStore> {
 }
 
 const hold = (store: LogStore, key: LogKey) =>
-  store.persist({ logs: { [key]: { key, class: 'journal', order: 1 } } })
+  store.persist({ logs: { [key]: { key, class: 'journal', ordinal: 1 } } })
 
 async function written(store: LogStore, blocks: number, bytes: number) {
   const log = await store.createLog()

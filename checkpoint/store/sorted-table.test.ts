@@ -14,7 +14,7 @@ const MANY = Array.from({ length: 1000 }, (_, n): Change => [`k${n}`, Uint8Array
 async function stage() {
   const parent = await mkdtemp(join(tmpdir(), 'table-'))
   onTestFinished(() => rm(parent, { recursive: true }))
-  const directory = join(parent, 'index')
+  const directory = join(parent, 'table')
   const open = (): RocksTable => {
     const table = new RocksTable(directory)
     onTestFinished(() => table.close())

@@ -296,11 +296,11 @@ export class Candidate {
   }
 
   #askToSeal({ peer, store }: Replica, { answers, ballot, force }: Sealing, pointer: Pointer): void {
-    const { key: log, term: order } = pointer
+    const { key: log, term: ordinal } = pointer
     const isDeciding = decides([...answers.values(), {}], pointer.replicas.length)
     const isFinal = answers.has(store) && answers.get(store)?.owed === undefined // [longest-copy-needs-proof]
     if (isFinal || (peer === this.#env.self && !isDeciding)) return // [seal-own-copy-last]
-    this.#env.send(peer, { kind: 'seal', log, store, order, ballot, registry: true, force })
+    this.#env.send(peer, { kind: 'seal', log, store, ordinal, ballot, registry: true, force })
   }
 
   #sealed(from: PeerId, message: SealedMessage): void {

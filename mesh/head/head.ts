@@ -97,7 +97,7 @@ export class Head {
       {
         key: pointer.key,
         class: 'registry',
-        order: pointer.term,
+        ordinal: pointer.term,
         replicas: pointer.replicas,
         length: snapshot,
         pointer,

@@ -11,7 +11,7 @@ const journal: JournalEntry = {
   boot: boot('a'),
   class: { replicas: 3 },
   replicas: REPLICAS.map((name) => ({ peer: peer(name), store: store(name) })),
-  order: 1,
+  ordinal: 1,
   status: { kind: 'sealed', length: 5, hash: 'hash-5' },
 }
 

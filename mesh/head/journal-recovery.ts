@@ -63,14 +63,14 @@ export class JournalRecovery {
 
   constructor(
     env: Env,
-    { key, order, replicas, status }: JournalEntry,
+    { key, ordinal, replicas, status }: JournalEntry,
     lossAccepted: boolean,
     waitingSince = env.now,
   ) {
     this.#waitingSince = waitingSince
     this.#env = env
     this.key = key
-    this.#ordinal = order
+    this.#ordinal = ordinal
     this.#replicas = replicas
     this.#known = status.kind === 'open' ? undefined : status.length
     this.#lossAccepted = lossAccepted
@@ -121,7 +121,7 @@ export class JournalRecovery {
           kind: 'seal',
           log: this.key,
           store,
-          order: this.#ordinal,
+          ordinal: this.#ordinal,
           ballot: { n: term, boot: this.#env.boot },
           registry: false,
           force,

@@ -38,9 +38,9 @@ export class JournalSearch {
     for (const [key, copies] of Map.groupBy(all, ({ log }) => log)) {
       const entry = registry.journals.get(key)
       // A peer with the role `keep` could forge a journal, and so the states of actors.
-      const order = (entry ?? copies.find(({ peer }) => env.isHost(peer)))?.order
-      if (order === undefined || (entry === undefined && order < registry.nextOrder)) continue
-      this.#found.set(key, { key, order, copies, length: 0, lives: [] })
+      const ordinal = (entry ?? copies.find(({ peer }) => env.isHost(peer)))?.ordinal
+      if (ordinal === undefined || (entry === undefined && ordinal < registry.nextOrdinal)) continue
+      this.#found.set(key, { key, ordinal, copies, length: 0, lives: [] })
       if (entry === undefined || entry.status.kind === 'open')
         this.#unread.push(...copies.toSorted((a, b) => b.length - a.length))
     }

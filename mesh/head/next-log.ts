@@ -104,7 +104,7 @@ export class NextLog {
     this.#blocks = blocks.length
     this.#writer = new LogWriter(
       this.#env,
-      { key, class: 'registry', order: term, replicas, length: 0 },
+      { key, class: 'registry', ordinal: term, replicas, length: 0 },
       { committed: () => {}, sealed: () => this.#fail([]) },
     )
     const writer = this.#writer

@@ -157,7 +157,7 @@ export class Reconciler {
           ? command
           : { ...command, owner: owners.place([shard]).get(shard.key) ?? null }
       }
-      case 'released': {
+      case 'handedOver': {
         const moving = command.shards.flatMap(({ shard, epoch, version }) => {
           const entry = state.shards.get(shard)
           const isMoving = entry?.owner === command.boot && entry.epoch === epoch

@@ -25,7 +25,7 @@ class Attempt {
     const hardState: LogHardState = {
       key: pointer.key,
       class: 'registry',
-      order: pointer.term,
+      ordinal: pointer.term,
     }
     const stored = { storeId: env.store, boots: [], logs: { [pointer.key]: hardState }, peers: {} }
     const parts = {

@@ -328,15 +328,19 @@ export class Rescue {
   #stored(): readonly RegistryCopy[] {
     return this.#logs
       .held()
-      .filter((log) => log.hardState.class === 'registry' && log.hardState.order >= 0 && soundLength(log) > 0)
-      .map((log) => ({ log: log.hardState.key, term: log.hardState.order, length: soundLength(log) }))
+      .filter(
+        (log) => log.hardState.class === 'registry' && log.hardState.ordinal >= 0 && soundLength(log) > 0,
+      )
+      .map((log) => ({ log: log.hardState.key, term: log.hardState.ordinal, length: soundLength(log) }))
   }
 
   #journals(): readonly JournalCopy[] {
     return this.#logs
       .held()
-      .filter((log) => log.hardState.class !== 'registry' && log.hardState.order > 0 && soundLength(log) > 0)
-      .map((log) => ({ log: log.hardState.key, order: log.hardState.order, length: soundLength(log) }))
+      .filter(
+        (log) => log.hardState.class !== 'registry' && log.hardState.ordinal > 0 && soundLength(log) > 0,
+      )
+      .map((log) => ({ log: log.hardState.key, ordinal: log.hardState.ordinal, length: soundLength(log) }))
   }
 
   #read(

@@ -11,10 +11,10 @@ import { Bench, noOpinions } from '../test-support/role.ts'
 import { KeptLogs } from './kept-logs.ts'
 
 const key = (name: string): LogKey => logKey(name.repeat(32))
-const journal = (name: string, order: number): LogHardState => ({
+const journal = (name: string, ordinal: number): LogHardState => ({
   key: key(name),
   class: 'journal',
-  order,
+  ordinal,
 })
 const gone = (name: string, ordinal: number): LogHardState => ({
   ...journal(name, ordinal),
@@ -91,7 +91,7 @@ test('[forget-only-below-mark] a journal that was made here has its ordinal on t
   ])
   kept.hold(key('bb'), 'journal', -1)
   kept.forgo(key('bb'))
-  expect(kept.get(key('bb'))?.hardState.order).toBe(4)
+  expect(kept.get(key('bb'))?.hardState.ordinal).toBe(4)
   expect(isForgotten('bb', 4)).toBe(false)
 })
 
@@ -124,7 +124,7 @@ test('an ordinal that arrives while a journal is being recorded is on disk befor
   )
   const onDisk: unknown[] = []
   kept.hold(key('aa'), 'journal', -1)
-  kept.hold(key('aa'), 'journal', 7, () => onDisk.push(bench.hardState.get(key('aa'))?.order))
+  kept.hold(key('aa'), 'journal', 7, () => onDisk.push(bench.hardState.get(key('aa'))?.ordinal))
   bench.settle()
   expect(onDisk).toEqual([7])
 })

@@ -62,10 +62,10 @@ export class KeptLogs {
   }
 
   /** Returns the log, and begins to keep track of it if it is new. */
-  open(key: LogKey, logClass: LogClass, order: number): KeptLog {
+  open(key: LogKey, logClass: LogClass, ordinal: number): KeptLog {
     const known = this.#logs.get(key)
     if (known) return known
-    const log = fresh({ key, class: logClass, order })
+    const log = fresh({ key, class: logClass, ordinal })
     this.#logs.set(key, log)
     return log
   }
@@ -93,19 +93,19 @@ export class KeptLogs {
 
   /** A registry log from before a rescue that this store follows [refuse-old-generation]. */
   isOutdated({ hardState }: KeptLog, pointer: Pointer | undefined): boolean {
-    const { class: logClass, order } = hardState
-    if (logClass !== 'registry' || order < 0 || !pointer) return false
-    return generationOf(order) < generationOf(pointer.term)
+    const { class: logClass, ordinal } = hardState
+    if (logClass !== 'registry' || ordinal < 0 || !pointer) return false
+    return generationOf(ordinal) < generationOf(pointer.term)
   }
 
   /**
    * Persists the log's hard state, so that its blocks can be deleted later. A crash would orphan blocks written before
    * `then`. Ordinal -1: the ordinal is not known yet, or has not changed.
    */
-  hold(key: LogKey, logClass: LogClass, order: number, then: () => void = () => {}): void {
-    const log = this.open(key, logClass, order)
-    if (order >= 0 && log.hardState.order !== order && log.hardState.retired !== true) {
-      log.hardState = { ...log.hardState, order }
+  hold(key: LogKey, logClass: LogClass, ordinal: number, then: () => void = () => {}): void {
+    const log = this.open(key, logClass, ordinal)
+    if (ordinal >= 0 && log.hardState.ordinal !== ordinal && log.hardState.retired !== true) {
+      log.hardState = { ...log.hardState, ordinal }
       log.stored = false
     }
     this.whenStored(log, then)
@@ -121,7 +121,7 @@ export class KeptLogs {
   #store(log: KeptLog): void {
     const { hardState } = log
     this.#env.persist({ logs: { [hardState.key]: hardState } }, () => {
-      if (log.hardState.order !== hardState.order) return this.#store(log)
+      if (log.hardState.ordinal !== hardState.ordinal) return this.#store(log)
       log.stored = true
       const waiting = log.storing
       log.storing = []
@@ -145,7 +145,7 @@ export class KeptLogs {
   tidy(): void {
     for (const { hardState } of this.#logs.values()) {
       if (hardState.retired === true && hardState.dropped !== true) this.#dropBlocks(hardState)
-      else if (hardState.order < 0 && !hardState.promised) this.forgo(hardState.key)
+      else if (hardState.ordinal < 0 && !hardState.promised) this.forgo(hardState.key)
     }
   }
 
@@ -154,7 +154,7 @@ export class KeptLogs {
     const log = this.#logs.get(key)
     // A seal requested meanwhile is a promise [sync-before-reply], and a log with an ordinal is known to the registry
     // [forget-only-below-mark]. Both are retired like all others.
-    if (!log || log.sealing || log.hardState.order >= 0) return
+    if (!log || log.sealing || log.hardState.ordinal >= 0) return
     this.#logs.delete(key)
     // Drop the blocks first, or a crash would orphan them.
     this.#env.drop(key, () => {
@@ -170,8 +170,8 @@ export class KeptLogs {
     const log = this.#logs.get(key)
     if (!log || log.hardState.retired === true) return
     log.sealing = true
-    const { key: logKey, class: logClass, order } = log.hardState
-    log.hardState = { key: logKey, class: logClass, order, retired: true, ...(log.end && { end: log.end }) }
+    const { key: logKey, class: logClass, ordinal } = log.hardState
+    log.hardState = { key: logKey, class: logClass, ordinal, retired: true, ...(log.end && { end: log.end }) }
     log.repair = undefined
     this.#env.persist({ logs: { [key]: log.hardState } }, () => this.#dropBlocks(log.hardState))
   }
@@ -183,21 +183,21 @@ export class KeptLogs {
    */
   forgetRetired(
     lowWaterMark: number,
-    kept: () => readonly Pick<LogHardState, 'key' | 'class' | 'order'>[],
+    kept: () => readonly Pick<LogHardState, 'key' | 'class' | 'ordinal'>[],
   ): void {
     const before = this.#journalLowWaterMark
     const after = Math.max(before, lowWaterMark)
     const gone = [...this.#logs.values()].filter(
-      ({ hardState: { class: logClass, order, dropped } }) =>
-        dropped === true && (logClass === 'registry' || (order >= 0 && order < after)),
+      ({ hardState: { class: logClass, ordinal, dropped } }) =>
+        dropped === true && (logClass === 'registry' || (ordinal >= 0 && ordinal < after)),
     )
     if (gone.length < this.#env.settings.retiredNames) return
     const logs: Record<LogKey, LogHardState | null> = {}
-    for (const { key, class: logClass, order } of kept()) {
-      if (order < before) continue
-      this.hold(key, logClass, order)
+    for (const { key, class: logClass, ordinal } of kept()) {
+      if (ordinal < before) continue
+      this.hold(key, logClass, ordinal)
       // If the log is just being stored for the first time, its ordinal could reach the disk after the low-water mark.
-      const log = this.open(key, logClass, order)
+      const log = this.open(key, logClass, ordinal)
       if (!log.stored) logs[key] = log.hardState
     }
     for (const { hardState } of gone) {

@@ -24,7 +24,7 @@ class Process {
   constructor(before?: Process) {
     const { env } = this.bench
     // A replica has the log on its disk before its term is chosen [snapshot-before-proposal].
-    const held: LogHardState = { key: log, class: 'registry', order: pointer.term }
+    const held: LogHardState = { key: log, class: 'registry', ordinal: pointer.term }
     const hardState: Record<LogKey, LogHardState> = {
       [log]: held,
       ...Object.fromEntries(before?.bench.hardState ?? []),
@@ -50,7 +50,7 @@ class Process {
       kind: 'seal',
       log,
       store: of,
-      order: pointer.term,
+      ordinal: pointer.term,
       ballot,
       registry: true,
       force,
@@ -68,7 +68,7 @@ class Process {
   }
   /** The writer asks what is held here. */
   hear(): void {
-    const nothing = { class: 'registry', order: 3, from: 0, proofs: [], length: 0, commit: 0 } as const
+    const nothing = { class: 'registry', ordinal: 3, from: 0, proofs: [], length: 0, commit: 0 } as const
     this.#replica.handle(peer('a'), { kind: 'append', log, store: store('c'), ...nothing })
     this.#answer()
   }
@@ -76,7 +76,7 @@ class Process {
   appBeforeAdmission(): [number, { readonly length: number }[]] {
     const block = {
       class: 'journal',
-      order: 1,
+      ordinal: 1,
       from: 0,
       proofs: [new Uint8Array(1)],
       length: 1,
@@ -93,7 +93,7 @@ class Process {
   sealDuringAWrite(): [string[], string[]] {
     const block = {
       class: 'registry',
-      order: 3,
+      ordinal: 3,
       from: 0,
       proofs: [new Uint8Array(1)],
       length: 1,
@@ -106,7 +106,7 @@ class Process {
       kind: 'seal',
       log,
       store: store('c'),
-      order: pointer.term,
+      ordinal: pointer.term,
       ballot: ballot(1),
       registry: true,
       force: 'consent',
@@ -119,7 +119,7 @@ class Process {
   }
   /** A seal without a proof, and then a block, of a journal that this replica has not heard of. */
   sealBeforeFirstBlock() {
-    const about = { log: logKey('journal'), store: store('c'), order: 1 }
+    const about = { log: logKey('journal'), store: store('c'), ordinal: 1 }
     const block = { class: 'journal', from: 0, proofs: [new Uint8Array(1)], length: 1, commit: 0 } as const
     this.#replica.admitted()
     this.#replica.handle(peer('a'), {
@@ -140,7 +140,7 @@ class Process {
       this.#replica.handle(peer('a'), {
         kind: 'seal',
         ...about,
-        order: 1,
+        ordinal: 1,
         ballot: ballot(n),
         registry: false,
         force: 'consent',

@@ -57,8 +57,8 @@ export class Promises {
     const logClass = message.registry ? 'registry' : 'journal'
     const known = this.#logs.get(message.log)
     if (message.registry && !known && pointer?.key !== message.log)
-      return this.#refuse(from, message, message.order)
-    if (this.#logs.isForgotten(message.log, logClass, message.order, pointer))
+      return this.#refuse(from, message, message.ordinal)
+    if (this.#logs.isForgotten(message.log, logClass, message.ordinal, pointer))
       return env.send(from, { kind: 'unknown', log: message.log, store: message.store })
     if (
       known &&
@@ -75,7 +75,7 @@ export class Promises {
     const isSilent = known && message.registry && env.now - known.heardAt >= env.settings.stickinessMs
     if (message.force === 'none' && !known?.sealing && !isSilent && this.#delegate.reachesWriter(message.log))
       return env.send(from, { kind: 'busy', log: message.log, store: env.store, ballot: message.ballot })
-    const log = this.#logs.open(message.log, logClass, message.order)
+    const log = this.#logs.open(message.log, logClass, message.ordinal)
     const promised = log.hardState.promised
     if (message.registry && promised && compareBallots(message.ballot, promised) < 0)
       return this.#nack(from, message, promised)
@@ -208,7 +208,7 @@ export class Promises {
 
   #isBefore(key: LogKey, log: KeptLog, term: number): boolean {
     const pointer = this.#pointers.current
-    return pointer?.parent?.key === key || (log.hardState.order >= 0 && log.hardState.order < term)
+    return pointer?.parent?.key === key || (log.hardState.ordinal >= 0 && log.hardState.ordinal < term)
   }
 }
 

@@ -115,9 +115,9 @@ export class LogReplica {
     const answerUnknown = () => env.send(from, { kind: 'unknown', log: message.log, store: message.store })
     if (message.store !== env.store) return answerUnknown()
     const pointer = this.#pointers.current
-    if (this.#logs.isForgotten(message.log, message.class, message.order, pointer))
+    if (this.#logs.isForgotten(message.log, message.class, message.ordinal, pointer))
       return message.class === 'registry' ? this.#pointers.sendTo(from) : answerUnknown()
-    const log = this.#logs.open(message.log, message.class, message.order)
+    const log = this.#logs.open(message.log, message.class, message.ordinal)
     if (log.hardState.retired === true) return answerUnknown()
     if (this.#logs.isOutdated(log, pointer)) return this.#pointers.sendTo(from) // [refuse-old-generation]
     log.heardAt = env.now

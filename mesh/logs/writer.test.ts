@@ -10,7 +10,7 @@ function written() {
   const delegate = { committed: vi.fn(), sealed: vi.fn(), replicaLost: vi.fn() }
   const writer = new LogWriter(
     bench.env,
-    { key: log, class: 'journal', order: 1, replicas, length: 0 },
+    { key: log, class: 'journal', ordinal: 1, replicas, length: 0 },
     delegate,
   )
   writer.append(new Uint8Array(1), () => {})

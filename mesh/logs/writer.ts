@@ -78,7 +78,7 @@ interface Progress {
 export class LogWriter {
   readonly key: LogKey
   readonly class: LogClass
-  readonly order: number
+  readonly ordinal: number
   readonly #env: Env
   readonly #delegate: WriterDelegate
   readonly #pointer: Pointer | undefined
@@ -104,7 +104,7 @@ export class LogWriter {
     init: {
       key: LogKey
       class: LogClass
-      order: number
+      ordinal: number
       replicas: readonly Replica[]
       length: number
       pointer?: Pointer
@@ -114,7 +114,7 @@ export class LogWriter {
     this.#env = env
     this.key = init.key
     this.class = init.class
-    this.order = init.order
+    this.ordinal = init.ordinal
     this.#length = init.length
     this.#pointer = init.pointer
     this.#delegate = delegate
@@ -300,7 +300,7 @@ export class LogWriter {
       log: this.key,
       store: progress.replica.store,
       class: this.class,
-      order: this.order,
+      ordinal: this.ordinal,
       from,
       proofs,
       length: this.#length,

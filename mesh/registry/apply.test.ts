@@ -139,7 +139,7 @@ describe('the end of an assignment [seal-or-hand-over], [new-owner-new-epoch]', 
     table.apply('a', { kind: 'move', shard: key, epoch: 1, to: peerId('c') })
     const handOver = (boot: string, journal: string, epoch: number) =>
       table.apply(boot, {
-        kind: 'released',
+        kind: 'handedOver',
         boot: table.boot(boot),
         journal: logKey(journal),
         length: 4,
@@ -219,7 +219,7 @@ describe('journals are retired only when nothing may be read from them [retire-o
     table.open('c', 'K')
     const handOver = () =>
       table.apply('c', {
-        kind: 'released',
+        kind: 'handedOver',
         boot: table.boot('c'),
         journal: logKey('K'),
         length: 3,
@@ -407,7 +407,7 @@ describe('[registry-checks-placement] an owner has room', () => {
     const handOver = (epoch: number, owner: string) => {
       table.apply('a', { kind: 'move', shard: first, epoch, to: peerId(owner) })
       const shards = [{ shard: first, epoch, owner: table.boot(owner) }]
-      table.apply('a', { kind: 'released', boot: table.boot('a'), journal: logKey('J'), length: 1, shards })
+      table.apply('a', { kind: 'handedOver', boot: table.boot('a'), journal: logKey('J'), length: 1, shards })
     }
     handOver(1, 'a')
     expect(owners(table)).toEqual([table.boot('a'), table.boot('b')])

@@ -1,7 +1,7 @@
 // The only way to change the registry: `applyCommand` applies one committed command to the table and returns the
 // result. It is deterministic and never throws, so every peer that applies the same log has the same table.
 //
-// - [seal-or-hand-over] An assignment ends only by `recover` (its boot's journals are sealed) or `released` (its hand-over is
+// - [seal-or-hand-over] An assignment ends only by `recover` (its boot's journals are sealed) or `handedOver` (its hand-over is
 //   acknowledged). Otherwise the shard has two owners, and calls answered at one owner are missing at the other.
 // - [new-owner-new-epoch] A shard gets an owner only if it has none; every end of an assignment raises its epoch.
 // - [recover-names-all-journals] `recover` names exactly the boot's unretired journals, each sealed or closed. After
@@ -167,7 +167,7 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return assign(table, command)
     case 'move':
       return move(table, command)
-    case 'released':
+    case 'handedOver':
       return handedOver(table, command)
     case 'migrating':
       return migrating(table, command)
@@ -295,7 +295,7 @@ function open(table: RegistryTable, command: Command & { kind: 'open' }): Comman
     boot: owner,
     class: journalClass,
     replicas,
-    order: table.nextOrder++,
+    ordinal: table.nextOrdinal++,
     status: { kind: 'open' },
   })
   return done
@@ -322,7 +322,7 @@ function close(
 }
 
 function segmentIn(journal: JournalEntry, length: number, epoch: number): Segment {
-  return { journal: journal.key, length, epoch, order: journal.order }
+  return { journal: journal.key, length, epoch, ordinal: journal.ordinal }
 }
 
 function retire(table: RegistryTable, { journals }: Command & { kind: 'retire' }): CommandResult {
@@ -387,7 +387,7 @@ function move(table: RegistryTable, { shard: key, epoch, to }: Command & { kind:
   return done
 }
 
-function handedOver(table: RegistryTable, command: Command & { kind: 'released' }): CommandResult {
+function handedOver(table: RegistryTable, command: Command & { kind: 'handedOver' }): CommandResult {
   const journal = table.journals.get(command.journal)
   if (!journal || journal.boot !== command.boot)
     return reject('unknown-journal', 'the hand-over is in no journal of this boot')
@@ -397,7 +397,7 @@ function handedOver(table: RegistryTable, command: Command & { kind: 'released' 
     const shard = table.shards.get(key)
     if (shard?.owner !== command.boot || shard.epoch !== epoch || shard.status.kind !== 'moving') continue
     const older = shard.segments.filter(
-      (segment) => segment.order !== journal.order || segment.epoch !== epoch,
+      (segment) => segment.ordinal !== journal.ordinal || segment.epoch !== epoch,
     )
     const next: ShardEntry = {
       ...disowned(table, shard, [shared(segmentIn(journal, command.length, epoch)), ...older]),

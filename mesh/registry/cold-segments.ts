@@ -78,13 +78,13 @@ export function surveyed(
   table: RegistryTable,
   { journal, dueFrom, survey, shards }: Of<'surveyed'>,
 ): CommandResult {
-  const ordinal = table.journals.get(journal)?.order
+  const ordinal = table.journals.get(journal)?.ordinal
   const shared = sharing()
   for (const { shard: key, epoch, losses } of shards) {
     const shard = table.shards.get(key)
     if (shard?.epoch !== epoch || (shard.losses ?? 0) !== losses) continue
     const segments = shard.segments.map((segment) =>
-      segment.order === ordinal
+      segment.ordinal === ordinal
         ? shared({ ...segment, dueFrom: Math.max(dueFrom, segment.dueFrom ?? 0), ...(survey && { survey }) })
         : segment,
     )

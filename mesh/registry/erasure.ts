@@ -37,18 +37,18 @@ const done: CommandResult = { ok: true }
 type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
 /** Whether the journal with that ordinal is from before the newest erasure. */
-export const isBeforeErasure = ({ erasure }: RegistryState, { order }: { order: number }): boolean =>
-  order < erasure.order
+export const isBeforeErasure = ({ erasure }: RegistryState, { ordinal }: { ordinal: number }): boolean =>
+  ordinal < erasure.ordinal
 
 /** Whether the journal has to be compacted, now or in its turn, however much of it is still needed. */
-export const isDoomed = ({ erasure }: RegistryState, { key, order }: JournalEntry): boolean =>
-  order < erasure.rewriteBelow || erasure.condemned.includes(key)
+export const isDoomed = ({ erasure }: RegistryState, { key, ordinal }: JournalEntry): boolean =>
+  ordinal < erasure.rewriteBelow || erasure.condemned.includes(key)
 
 export const condemnedJournals = ({ erasure, journals }: RegistryState): readonly JournalEntry[] =>
   erasure.condemned.flatMap((key) => journals.get(key) ?? [])
 
-const lists = ({ segments }: ShardEntry, { order }: JournalEntry): boolean =>
-  segments.some((segment) => segment.order === order)
+const lists = ({ segments }: ShardEntry, { ordinal }: JournalEntry): boolean =>
+  segments.some((segment) => segment.ordinal === ordinal)
 
 /** The shards that still have segments in condemned journals. */
 export function uncompactedShards(state: RegistryState): readonly ShardEntry[] {
@@ -72,10 +72,10 @@ export const inspectorOf = ({ peers, boots, keyId }: RegistryState): BootId | un
 
 /** Whether `compacted` is due ([erasure-covers-all-journals]). */
 export function isCompacted(state: RegistryState): boolean {
-  const { inspected, order, left } = state.erasure
+  const { inspected, ordinal, left } = state.erasure
   const condemned = condemnedJournals(state)
   return (
-    inspected >= order &&
+    inspected >= ordinal &&
     condemned.length !== left &&
     condemned.every((journal) => isStranded(state, journal))
   )
@@ -132,9 +132,9 @@ export function erase(
   const { round, term, rewriteBelow, condemned, answers: before } = table.erasure
   table.erasure = {
     at,
-    order: table.nextOrder,
+    ordinal: table.nextOrdinal,
     inspected: 0,
-    rewriteBelow: all ? table.nextOrder : rewriteBelow,
+    rewriteBelow: all ? table.nextOrdinal : rewriteBelow,
     condemned,
     round: round + 1,
     term,
@@ -182,9 +182,9 @@ export function copied(
   if (!areUntouched(table, shards)) return TAKEN
   for (const { shard: key, epoch } of shards) {
     const shard = table.shards.get(key)!
-    const segment = { journal, length, epoch: epoch - 1, order: entry.order }
+    const segment = { journal, length, epoch: epoch - 1, ordinal: entry.ordinal }
     const older = shard.segments.filter(
-      (each) => each.order !== segment.order || each.epoch !== segment.epoch,
+      (each) => each.ordinal !== segment.ordinal || each.epoch !== segment.epoch,
     )
     table.shards.set(key, { ...shard, segments: [segment, ...older] })
   }

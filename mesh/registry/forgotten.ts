@@ -15,14 +15,14 @@ export function forget(table: RegistryTable, deletions: readonly Deletion[]): vo
       if (block > (all.get(ordinal)?.[1] ?? -1)) all.set(ordinal, [ordinal, block])
     const newest = all.keys().reduce((a, b) => Math.max(a, b))
     const forgotten = [...all.values()].flatMap(([ordinal, block, endedBefore]): readonly Forgotten[] => {
-      const journal = open.find((each) => each.order === ordinal)
+      const journal = open.find((each) => each.ordinal === ordinal)
       if (journal !== undefined) noteWritten(table, journal, block + 1)
       if (journal !== undefined) return [[ordinal, block]]
       // A cursor that has passed a journal which was opened after this one had ended has passed all of this one. So the
       // list has the journals of about a day.
       return endedBefore !== undefined && endedBefore <= newest
         ? []
-        : [[ordinal, block, endedBefore ?? table.nextOrder]]
+        : [[ordinal, block, endedBefore ?? table.nextOrdinal]]
     })
     table.shards.types.set(type, { ...known, forgotten })
   }

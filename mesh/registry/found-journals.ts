@@ -10,7 +10,7 @@ import type { Segment, ShardEntry } from './types.ts'
 
 export interface FoundJournal {
   readonly key: LogKey
-  readonly order: number
+  readonly ordinal: number
   readonly copies: readonly (Replica & { readonly length: number })[]
   /** The number of blocks read, and the actors and epochs in them. Empty if the registry knows the journal's end. */
   readonly length: number
@@ -36,10 +36,10 @@ export function addFoundJournals(
   if (outdated.length > 0) table.boots.set(standIn, { boot: standIn, store: null, status: 'superseded' })
   for (const [shard, own] of outdated) {
     for (const { journal } of own) {
-      const { key, order, length } = journal
+      const { key, ordinal, length } = journal
       if (journals.has(key)) continue
       const status = { kind: 'closed', length } as const
-      journals.set(key, { key, order, boot: standIn, class: shard.options.class, replicas: [], status })
+      journals.set(key, { key, ordinal, boot: standIn, class: shard.options.class, replicas: [], status })
     }
     const epoch = own.reduce((newest, life) => Math.max(newest, life.epoch), 0)
     const segments = [...segmentsOf(table, own), ...shard.segments]
@@ -71,11 +71,11 @@ function addShards(table: RegistryTable, lives: readonly FoundLife[]): void {
 function segmentsOf({ journals }: RegistryTable, lives: readonly FoundLife[]): readonly Segment[] {
   const segments = new Map<string, Segment>()
   for (const { journal, epoch } of lives) {
-    const { key, order, status } = journals.get(journal.key)!
+    const { key, ordinal, status } = journals.get(journal.key)!
     const length = status.kind === 'open' ? UNKNOWN_END : status.length
-    segments.set(`${key} ${epoch}`, { journal: key, order, epoch, length })
+    segments.set(`${key} ${epoch}`, { journal: key, ordinal, epoch, length })
   }
-  return [...segments.values()].sort((a, b) => b.epoch - a.epoch || b.order - a.order)
+  return [...segments.values()].sort((a, b) => b.epoch - a.epoch || b.ordinal - a.ordinal)
 }
 
 /** A journal that has ended may have been copied to other stores since. The replicas of an open one never change. */

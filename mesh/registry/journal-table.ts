@@ -95,22 +95,22 @@ export interface PackedJournals {
 
 export function packJournals(journals: readonly JournalEntry[]): PackedJournals {
   const [boots, placements] = [dictionary<BootId>(), dictionary<Placement>()]
-  const rows = journals.map(({ key, order, status, boot, class: of, replicas, coldSegment }) => {
+  const rows = journals.map(({ key, ordinal, status, boot, class: of, replicas, coldSegment }) => {
     const copies = coldSegment && { wanted: coldSegment.wanted, whole: coldSegment.whole }
     const placement = placements.numberOf({ class: of, replicas, ...(copies && { copies }) })
-    return [key, order, status, boots.numberOf(boot), placement, coldSegment?.bytes ?? 0] as const
+    return [key, ordinal, status, boots.numberOf(boot), placement, coldSegment?.bytes ?? 0] as const
   })
   return { boots: boots.values, placements: placements.values, rows }
 }
 
 export const unpackJournals = ({ boots, placements, rows }: PackedJournals): readonly JournalEntry[] =>
-  rows.map(([key, order, status, boot, placement, bytes]) => {
+  rows.map(([key, ordinal, status, boot, placement, bytes]) => {
     const { copies, ...kept } = placements[placement]!
     return {
       key,
       boot: boots[boot]!,
       ...kept,
-      order,
+      ordinal,
       status,
       ...(copies && { coldSegment: { bytes, ...copies } }),
     }

@@ -50,8 +50,8 @@ export function nextKey(state: RegistryState): string | undefined {
 }
 
 /** Whether the journal with that ordinal may have records under the old key. */
-const isBeforeChange = ({ keyChange }: RegistryState, { order }: { order: number }): boolean =>
-  order < (keyChange?.order ?? 0)
+const isBeforeChange = ({ keyChange }: RegistryState, { ordinal }: { ordinal: number }): boolean =>
+  ordinal < (keyChange?.ordinal ?? 0)
 
 /** The peers that a change of the key waits for. One that is away purges when it returns, and can make its rows again. */
 export function peersWithOldFiles(state: RegistryState): readonly PeerEntry[] {
@@ -81,7 +81,7 @@ export function actorsWithOldKey(state: RegistryState): readonly ShardEntry[] {
 
 export function useKey(table: RegistryTable, { keyId }: Of<'useKey'>): CommandResult {
   if (keyId !== nextKey(table)) return done // [key-change-needs-all]
-  table.keyChange = { from: table.keyId!, order: table.nextOrder }
+  table.keyChange = { from: table.keyId!, ordinal: table.nextOrdinal }
   table.keyId = keyId
   return erase(table, { at: table.erasure.at, all: true }) // [old-key-until-retired]
 }

@@ -130,7 +130,7 @@ export function downgradeTarget(
 /** A newer host that was lost may have left newer states behind, so each change of those hosts needs another pass. */
 export function downgradeGoal(state: RegistryState, type: string, to: number): string {
   const newer = liveHostsOf(state, type).filter((host) => versionAt(host, type) > to)
-  return `down ${to} ${hash53(`${state.lostOrders.length} ${newer.map(({ boot }) => boot).sort()}`)}`
+  return `down ${to} ${hash53(`${state.lostOrdinals.length} ${newer.map(({ boot }) => boot).sort()}`)}`
 }
 
 /** [downgrade-is-final]: whether no actor of the shard may start at a host with that class. */

@@ -119,7 +119,7 @@ export function journalsOf(
 ): JournalEntry[] {
   return [...table.journals.values()]
     .filter((journal) => journal.boot === boot)
-    .sort((a, b) => a.order - b.order)
+    .sort((a, b) => a.ordinal - b.ordinal)
 }
 
 function endJournal(table: RegistryTable, journal: JournalEntry, end: JournalEnd): void {
@@ -190,9 +190,9 @@ export function leftBehind(
 ): ShardEntry {
   const segments: Segment[] = []
   for (const journal of journals) {
-    const { key, status, order } = journal
+    const { key, status, ordinal } = journal
     if (status.kind === 'open' || status.length === 0 || !mayHold(journal, shard)) continue
-    segments.push({ journal: key, length: status.length, epoch: shard.epoch, order })
+    segments.push({ journal: key, length: status.length, epoch: shard.epoch, ordinal })
   }
   return disowned(state, shard, [...segments, ...shard.segments])
 }

@@ -23,10 +23,10 @@ export interface RescueNotice {
 
 /** Edits the table in place. */
 export function rescueRegistry(table: RegistryTable, { generation, boot, at, cause }: RescueNotice): void {
-  const known = generationOf(table.nextOrder)
-  for (let lost = table.lostOrders.length; lost < generation; lost++)
-    table.lostOrders.push(lost === known ? table.nextOrder : firstOf(lost))
-  table.nextOrder = firstOf(generation)
+  const known = generationOf(table.nextOrdinal)
+  for (let lost = table.lostOrdinals.length; lost < generation; lost++)
+    table.lostOrdinals.push(lost === known ? table.nextOrdinal : firstOf(lost))
+  table.nextOrdinal = firstOf(generation)
   resetCopies(table)
   table.attached.clear() // The lost end of the registry may have taken any of them off [detached-is-final].
   for (const entry of table.peers.values()) table.peers.set(entry.peer, { ...entry, outdated: true })

@@ -22,7 +22,7 @@ const segment = fc
     ({ place, ...rest }): Segment => ({
       ...rest,
       journal: journals[place]!.key,
-      order: journals[place]!.order,
+      ordinal: journals[place]!.ordinal,
     }),
   )
 

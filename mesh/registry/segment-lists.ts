@@ -15,7 +15,7 @@ import type { JournalEntry, Segment } from './types.ts'
 export function sharing(): (segment: Segment) => Segment {
   const known = new Map<string, Segment>()
   return (segment) => {
-    const key = `${segment.epoch} ${segment.order} ${segment.length} ${segment.dueFrom} ${segment.survey}`
+    const key = `${segment.epoch} ${segment.ordinal} ${segment.length} ${segment.dueFrom} ${segment.survey}`
     return known.get(key) ?? known.set(key, segment).get(key)!
   }
 }
@@ -62,7 +62,7 @@ export function packLists(
   const places = new Map<LogKey, number>(journals.map(({ key }, place) => [key, place]))
   const byOrdinal = new Map<number, { readonly segment: Segment; readonly place: number; number: number }[]>()
   const rowOf = (segment: Segment) => {
-    const rows = byOrdinal.get(segment.order) ?? byOrdinal.set(segment.order, []).get(segment.order)!
+    const rows = byOrdinal.get(segment.ordinal) ?? byOrdinal.set(segment.ordinal, []).get(segment.ordinal)!
     for (const row of rows) if (isAlike(row.segment, segment)) return row
     const place = places.get(segment.journal)
     invariant(place !== undefined, 'no segment is retired')
@@ -114,12 +114,12 @@ export function unpackLists(
   known: readonly (readonly Segment[] | undefined)[] = [],
 ): (readonly Segment[])[] {
   const rows = packed.segments.map(([place, length, dueFrom, survey]) => {
-    const { key: journal, order } = journals[place]!
+    const { key: journal, ordinal } = journals[place]!
     return {
       journal,
       length,
       epoch: 0,
-      order,
+      ordinal,
       ...(dueFrom !== null && { dueFrom }),
       ...(survey && { survey }),
     }
@@ -150,4 +150,4 @@ export function unpackLists(
 
 /** Equal but for their epochs. Within one registry, the ordinal stands for the journal. */
 const isAlike = (a: Segment, b: Segment): boolean =>
-  a.order === b.order && a.length === b.length && a.dueFrom === b.dueFrom && a.survey === b.survey
+  a.ordinal === b.ordinal && a.length === b.length && a.dueFrom === b.dueFrom && a.survey === b.survey

@@ -57,7 +57,7 @@ function stage(first = HASHED) {
     const boot = shard().owner!
     apply({ kind: 'move', ...now() })
     apply(
-      { kind: 'released', boot, journal: journalOf(boot), length: 1, shards: [{ ...now(), owner }] },
+      { kind: 'handedOver', boot, journal: journalOf(boot), length: 1, shards: [{ ...now(), owner }] },
       boot,
     )
   }

@@ -48,9 +48,9 @@ export interface RegistryTable extends RegistryState {
   droppedEpoch: number
   endedSenders: { digests: Set<string>; dropped: number }
   reports: Report[]
-  nextOrder: number
+  nextOrdinal: number
   nextReport: number
-  lostOrders: number[]
+  lostOrdinals: number[]
   cutJournals: Map<LogKey, number>
   issued: Map<BootId, Issued>
 }
@@ -60,7 +60,7 @@ export const NO_ACCESS: Access = { version: 0, members: [], invites: [], expelle
 /** The erasure state of a mesh whose files were created at `at`. */
 export const noErasure = (at: number): Erasure => ({
   at,
-  order: 0,
+  ordinal: 0,
   inspected: 0,
   rewriteBelow: 0,
   condemned: [],
@@ -90,9 +90,9 @@ export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shard
     droppedEpoch: 0,
     endedSenders: { digests: new Set(), dropped: 0 },
     reports: [],
-    nextOrder: 1,
+    nextOrdinal: 1,
     nextReport: 1,
-    lostOrders: [],
+    lostOrdinals: [],
     cutJournals: new Map(),
     issued: new Map(),
   }
@@ -129,9 +129,9 @@ export function encodeRegistry(table: RegistryTable): unknown {
     droppedEpoch: table.droppedEpoch,
     endedSenders: { ...table.endedSenders, digests: [...table.endedSenders.digests] },
     reports: table.reports,
-    nextOrder: table.nextOrder,
+    nextOrdinal: table.nextOrdinal,
     nextReport: table.nextReport,
-    lostOrders: table.lostOrders,
+    lostOrdinals: table.lostOrdinals,
     cutJournals: [...table.cutJournals],
     issued: [...table.issued].map(([boot, issued]) => ({
       boot,
@@ -175,9 +175,9 @@ type Encoded = {
   droppedEpoch: number
   endedSenders: { digests: string[]; dropped: number }
   reports: Report[]
-  nextOrder: number
+  nextOrdinal: number
   nextReport: number
-  lostOrders: number[]
+  lostOrdinals: number[]
   cutJournals: [LogKey, number][]
   issued: { boot: BootId; lowWaterMark: number; results: [number, CommandResult][] }[]
 }
@@ -216,9 +216,9 @@ export function decodeRegistry(value: unknown, former?: RegistryTable): Registry
     droppedEpoch: encoded.droppedEpoch,
     endedSenders: { ...encoded.endedSenders, digests: new Set(encoded.endedSenders.digests) },
     reports: [...encoded.reports],
-    nextOrder: encoded.nextOrder,
+    nextOrdinal: encoded.nextOrdinal,
     nextReport: encoded.nextReport,
-    lostOrders: [...encoded.lostOrders],
+    lostOrdinals: [...encoded.lostOrdinals],
     cutJournals: new Map(encoded.cutJournals),
     issued: new Map(
       encoded.issued.map(({ boot, lowWaterMark, results }) => [

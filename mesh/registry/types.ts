@@ -65,7 +65,7 @@ export interface JournalEntry {
   readonly class: JournalClass
   readonly replicas: readonly Replica[]
   /** Its ordinal, which counts the journals of the whole mesh, from 1. */
-  readonly order: number
+  readonly ordinal: number
   readonly status: /** `written`: at least so many blocks are acknowledged. A feed whose type has left the journal passes over them. */
     | { readonly kind: 'open'; readonly written?: number }
     /** Rolled by its writer: everything up to `length` was acknowledged. */
@@ -112,7 +112,7 @@ export interface Segment {
   readonly journal: LogKey
   readonly length: number
   readonly epoch: number
-  readonly order: number
+  readonly ordinal: number
   /** Cold segments only: all its actors that were due before this time have newer records elsewhere. */
   readonly dueFrom?: number | undefined
   /** Set once an owner has counted a cold segment's actors. `workflows`: some of them may have workflows that wait. */
@@ -272,7 +272,7 @@ export interface KeyChange {
   /** ID of the old key. */
   readonly from: string
   /** Journals with this ordinal or a later one have nothing under the old key. */
-  readonly order: number
+  readonly ordinal: number
 }
 
 /** The newest erasure: erasure.ts. */
@@ -282,7 +282,7 @@ export interface Erasure {
   /** When the first deletion since then was reported. Without one, the head begins no erasure. */
   readonly neededAt?: number
   /** It covers the journals with a lower ordinal. */
-  readonly order: number
+  readonly ordinal: number
   /** Those below this ordinal are spared or condemned. */
   readonly inspected: number
   /** Those below this ordinal are condemned whatever they contain. */
@@ -376,10 +376,10 @@ export interface RegistryState {
   /** See ended-senders.ts. `dropped`: how many have left the list. */
   readonly endedSenders: { readonly digests: ReadonlySet<string>; readonly dropped: number }
   readonly reports: readonly Report[]
-  readonly nextOrder: number
+  readonly nextOrdinal: number
   readonly nextReport: number
   /** For each generation that ended in a rescue: the first ordinal that the registry does not know. */
-  readonly lostOrders: readonly number[]
+  readonly lostOrdinals: readonly number[]
   /**
    * Journals that ended with possible loss, and at which length. Longer copies are retained for operators, and never
    * deleted.
@@ -482,7 +482,7 @@ export type Command =
       readonly shards: readonly { readonly shard: ActorKey; readonly tally: Tally }[]
     }
   /** Changes nothing. An owner is about to carry out these admin calls, and every peer logs that. */
-  | { readonly kind: 'audit'; readonly orders: readonly AuditedCall[] }
+  | { readonly kind: 'audit'; readonly calls: readonly AuditedCall[] }
   /** Digests of deleted actors that have delivered all their sends. */
   | { readonly kind: 'ended'; readonly senders: readonly string[] }
   | {
@@ -504,7 +504,7 @@ export type Command =
   | ({ readonly kind: 'move'; readonly to?: PeerId } & ShardEpoch)
   /** The owner has ended the actors of these shards. Their last records are acknowledged below `length` of `journal`. */
   | {
-      readonly kind: 'released'
+      readonly kind: 'handedOver'
       readonly boot: BootId
       readonly journal: LogKey
       readonly length: number

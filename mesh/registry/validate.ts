@@ -16,16 +16,16 @@ export function validateRegistry(state: RegistryState): void {
     invariant(status !== 'dead' || !issued.has(boot), 'no results are kept for a dead boot')
   }
   for (const journal of journals.values()) validateJournal(state, journal)
-  const ordinals = new Set(journals.values().map(({ order }) => order))
+  const ordinals = new Set(journals.values().map(({ ordinal }) => ordinal))
   invariant(ordinals.size === journals.size, 'no two journals have the same ordinal')
   for (const shard of shards.values()) validateShard(state, shard)
 }
 
 function validateJournal(
-  { boots, nextOrder }: RegistryState,
-  { boot, replicas, order, status, coldSegment }: JournalEntry,
+  { boots, nextOrdinal }: RegistryState,
+  { boot, replicas, ordinal, status, coldSegment }: JournalEntry,
 ): void {
-  invariant(order < nextOrder, 'the next ordinal is unused')
+  invariant(ordinal < nextOrdinal, 'the next ordinal is unused')
   invariant(replicas.length > 0, 'a journal has replicas')
   invariant(new Set(replicas.map(({ store }) => store)).size === replicas.length, 'no store votes twice')
   if (status.kind !== 'open') return
@@ -43,7 +43,7 @@ function validateShard({ boots, journals, shards }: RegistryState, shard: ShardE
     const journal = journals.get(segment.journal)
     invariant(journal !== undefined, 'no segment is retired')
     invariant(shards.isListed(journal.key), '[retire-only-unneeded]')
-    invariant(segment.order === journal.order, "a segment has its journal's ordinal")
+    invariant(segment.ordinal === journal.ordinal, "a segment has its journal's ordinal")
     invariant(segment.epoch <= epoch, 'no segment is from a later epoch')
     invariant(
       journal.status.kind === 'open' || segment.length <= journal.status.length,

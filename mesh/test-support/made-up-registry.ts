@@ -40,14 +40,14 @@ export function madeUpRegistry(size: { bytes: number; types: number; deployments
       table.boots.set(boot, { boot, store: replicas[host]!.store, status })
       for (let left = Math.ceil(size.bytes / size.deployments / replicas.length); left > 0; ) {
         const bytes = Math.min(left, Math.ceil(journalBytesFor(journals.coldBytes, defaultMeshSettings)))
-        const [order, length] = [table.nextOrder++, Math.ceil(bytes / BLOCK_BYTES)]
-        const key = logKey(id(order, 64))
+        const [ordinal, length] = [table.nextOrdinal++, Math.ceil(bytes / BLOCK_BYTES)]
+        const key = logKey(id(ordinal, 64))
         journals.set(key, {
           key,
           boot,
           class: options.class,
           replicas,
-          order,
+          ordinal,
           status: { kind: 'closed', length },
           coldSegment: { bytes, ...copies },
         })
@@ -56,7 +56,7 @@ export function madeUpRegistry(size: { bytes: number; types: number; deployments
             journal: key,
             length,
             epoch,
-            order,
+            ordinal,
             dueFrom: Number.MAX_SAFE_INTEGER,
             survey: 'plain',
           }

@@ -244,7 +244,7 @@ export class Runtime {
       keep: (journal, blockNumber, block) => cache.set(journal, blockNumber, block),
       added: () => this.#hosting.host.inventoried(),
       failed: (err) =>
-        logger.warn({ err }, 'the index of sleeping actors has failed. It is made again from the logs'),
+        logger.warn({ err }, 'the inventory of sleeping actors has failed. It is made again from the logs'),
     })
     const reader = new JournalReader({
       mesh,

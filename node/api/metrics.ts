@@ -106,7 +106,7 @@ export interface BusyActor extends ActorName {
 /** The kinds of work that share one budget, so that calls come first. */
 export type BackgroundWork =
   | 'compaction'
-  | 'indexing'
+  | 'inventory'
   | 'copying'
   | 'passivation'
   | 'scrubbing'
@@ -119,5 +119,5 @@ export interface BackgroundMetrics {
   /** The budget that each kind has used since the peer's start, in estimated milliseconds of processor time. */
   readonly spentMs: Readonly<Record<BackgroundWork, number>>
   /** The size of the journals that wait for it. The work takes more time from calls as this grows. */
-  readonly backlogBytes: Readonly<Record<'compaction' | 'indexing', number>>
+  readonly backlogBytes: Readonly<Record<'compaction' | 'inventory', number>>
 }

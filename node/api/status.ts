@@ -46,7 +46,7 @@ export interface ActorStatus {
 /** Actors that share their host and their replicas: those of a hashed shard, or one actor by itself. */
 export interface GroupStatus extends Omit<ActorStatus, 'name' | 'durable' | 'unsaved'> {
   /** For a shard: its number, and how many shards a type can have. */
-  readonly shard?: { readonly index: number; readonly of: number }
+  readonly shard?: { readonly number: number; readonly of: number }
   /** How many actors it has. The count may be a second behind. */
   readonly count: number
   /** For one actor: it has a dedicated shard, or is halted, failing, stopped or quarantined. */

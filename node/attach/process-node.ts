@@ -420,7 +420,7 @@ class ProcessNode {
     const groups = this.#viewed('groups').filter(({ type }) => type === target.type)
     const group =
       groups.find(({ name }) => name === target.name) ??
-      groups.find(({ shard }) => shard && shard.index === shardNumberOf(target.key, shard.of))
+      groups.find(({ shard }) => shard && shard.number === shardNumberOf(target.key, shard.of))
     if (group === undefined) return undefined
     const { shard: _, count: __, ...status } = group
     return { ...status, name: target.name }

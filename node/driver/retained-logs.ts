@@ -41,11 +41,11 @@ const OVERHEAD_BYTES = 16 * 1024
 const CHECKSUM_BYTES = 16
 
 export interface RetainedLog extends LogEntry {
-  /** A data directory may be used for another mesh, whose journals have the same orders and names. */
+  /** A data directory may be used for another mesh, whose journals have the same ordinals and names. */
   readonly meshId: LogKey
   readonly class: LogClass
   /** A journal's ordinal; a registry log's term. */
-  readonly order: number
+  readonly ordinal: number
   /** In wall-clock milliseconds. */
   readonly retiredAt: number
 }
@@ -53,7 +53,7 @@ export const retainedLog = object<RetainedLog>({
   ...LOG_ENTRY,
   meshId: text(),
   class: oneOf('registry', 'journal'),
-  order: count,
+  ordinal: count,
   retiredAt: count,
 })
 
@@ -145,12 +145,12 @@ export class RetainedLogs {
     this.#queued--
   }
 
-  async #retain({ key, class: logClass, order, end = 0 }: LogHardState): Promise<void> {
+  async #retain({ key, class: logClass, ordinal, end = 0 }: LogHardState): Promise<void> {
     const { store, background, settledWall, mayRetain } = this.#peer
     const { objects, mostBytes } = this.#options
     const goesOn = (): boolean => !this.#stopped && mostBytes() > 0 && mayRetain()
     const meshId = this.#peer.meshId()
-    if (this.#logs.has(key) || meshId === undefined || order < 0 || !goesOn()) return
+    if (this.#logs.has(key) || meshId === undefined || ordinal < 0 || !goesOn()) return
     const held = await store.length(key)
     const length = logClass === 'journal' ? Math.min(held, end) : held // [retain-only-committed]
     const upload = new LogUpload(this.#parts, emptyLog(key), logClass === 'journal')
@@ -173,7 +173,7 @@ export class RetainedLogs {
       ...(await upload.finish()),
       meshId,
       class: logClass,
-      order,
+      ordinal,
       retiredAt: Math.floor(settledWall()),
     }
     if (!goesOn() || sizeOf(log) > mostBytes()) return

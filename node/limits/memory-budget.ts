@@ -42,7 +42,7 @@ export interface MemoryBudget {
   >
   /** For all that the clients of its gateways hold. */
   readonly clientBytes: number
-  /** The size of a memtable. The databases in `store/`, `index/` and `rows/` have up to two each. */
+  /** The size of a memtable. The databases in `store/`, `inventory/` and `rows/` have up to two each. */
   readonly writeBufferBytes: number
 }
 

@@ -242,7 +242,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
     )
     undo.push(() => network.stop())
     authorizer.start(driver, network)
-    const table = new RocksTable(resolve(dataDir, 'index'), memory.writeBufferBytes)
+    const table = new RocksTable(resolve(dataDir, 'inventory'), memory.writeBufferBytes)
     undo.push(() => table.close())
     const rows = new RocksTable(resolve(dataDir, 'rows'), memory.writeBufferBytes)
     undo.push(() => rows.close())

@@ -48,8 +48,8 @@ export async function rescueMesh(driver: MeshDriver, acceptLoss: boolean): Promi
   if (!done) return { ...outcome, reports: [] }
   await untilRegistry(
     driver,
-    ({ lostOrders, boots }) =>
-      lostOrders.length > before && ![...boots.values()].some(({ lossAccepted }) => lossAccepted),
+    ({ lostOrdinals, boots }) =>
+      lostOrdinals.length > before && ![...boots.values()].some(({ lossAccepted }) => lossAccepted),
   )
   const { reports } = driver.registry!
   const first = reports.findLastIndex(({ kind }) => kind === 'rescue')

@@ -23,11 +23,11 @@ function stage() {
 test('[calls-come-first]: all kinds together get a tenth of the time in short slices, and none starves', async () => {
   const { clock, background, times, work } = stage()
   background.called()
-  for (const kind of ['backup', 'compaction', 'indexing'] as const) void work(kind, 1000)
+  for (const kind of ['backup', 'compaction', 'inventory'] as const) void work(kind, 1000)
   await clock.run(899)
   expect(times).toHaveLength(90)
   expect(new Set(times).size).toBe(45)
-  expect(background.metrics.spentMs).toMatchObject({ backup: 31, compaction: 31, indexing: 31, copying: 0 })
+  expect(background.metrics.spentMs).toMatchObject({ backup: 31, compaction: 31, inventory: 31, copying: 0 })
 })
 
 test('[kinds-take-turns]: work in tiny steps gets whole slices beside work in large ones', async () => {
@@ -58,8 +58,8 @@ test.each([
 ])('[background-keeps-up]: with %i journals waiting, the share is %d', async (journals, share) => {
   const { clock, background, times, work } = stage()
   background.called()
-  background.backlog.indexing = journals * JOURNAL_BYTES
-  void work('indexing', 1000)
+  background.backlog.inventory = journals * JOURNAL_BYTES
+  void work('inventory', 1000)
   await clock.run(899)
   expect(times.length / 900).toBeCloseTo(share)
 })
@@ -77,11 +77,11 @@ test('[migration-is-awaited]: the share is larger while states are converted, an
 test('a slice ends in time, although its work was estimated as nothing', async () => {
   const { clock, background } = stage()
   background.called()
-  void background.spend('indexing', 0)
+  void background.spend('inventory', 0)
   await clock.run(1)
-  expect(background.spend('indexing', 0)).toBeUndefined()
+  expect(background.spend('inventory', 0)).toBeUndefined()
   await clock.run(1)
-  const turn = background.spend('indexing', 0)
+  const turn = background.spend('inventory', 0)
   background.stop()
   await expect(turn).resolves.toBeUndefined()
 })
@@ -94,8 +94,8 @@ test('[redundancy-comes-next]: copying does not rest for calls, and other work r
   expect(times.splice(0)).toHaveLength(500)
   await clock.run(2000)
   void background.spend('copying', 1)
-  background.backlog.indexing = 16 * JOURNAL_BYTES
-  void work('indexing', 1000)
+  background.backlog.inventory = 16 * JOURNAL_BYTES
+  void work('inventory', 1000)
   await clock.run(899)
   expect(times).toHaveLength(90)
 })

@@ -20,7 +20,7 @@ import { Fifo } from './fifo.ts'
 /** The cost of an item. For copying and scrubbing that is a block, otherwise an actor or a record. */
 const ITEM_MS: Readonly<Record<BackgroundWork, number>> = {
   compaction: 0.15,
-  indexing: 0.004,
+  inventory: 0.004,
   copying: 0.03,
   passivation: 0.05,
   scrubbing: 0.015,
@@ -59,7 +59,7 @@ export class Background {
   readonly #waiting = new Map<BackgroundWork, Fifo<Waiting>>()
   readonly #spentMs = {
     compaction: 0,
-    indexing: 0,
+    inventory: 0,
     copying: 0,
     passivation: 0,
     scrubbing: 0,
@@ -68,7 +68,7 @@ export class Background {
     migration: 0,
   }
   /** Bytes of journals that wait for this work. Whoever does it keeps the number current. */
-  readonly backlog = { compaction: 0, indexing: 0 }
+  readonly backlog = { compaction: 0, inventory: 0 }
   #slice = { since: Number.NEGATIVE_INFINITY, lengthMs: 0, usedMs: 0 }
   #timer: { cancel(): void } | undefined
   #calledAt = Number.NEGATIVE_INFINITY
@@ -91,10 +91,10 @@ export class Background {
   get share(): number {
     const { compaction } = this.backlog
     // Each copied segment adds to that backlog.
-    const indexing = this.#clock.now() - this.#copiedAt < IDLE_MS ? 0 : this.backlog.indexing
+    const inventory = this.#clock.now() - this.#copiedAt < IDLE_MS ? 0 : this.backlog.inventory
     const least = this.#clock.now() - this.#convertedAt < IDLE_MS ? MIGRATION_SHARE : 0 // [migration-is-awaited]
     // Squared, because a few waiting journals are normal after each restart.
-    return Math.min(1, Math.max(least, SHARE + ((compaction + indexing) / this.#mostBacklog) ** 2))
+    return Math.min(1, Math.max(least, SHARE + ((compaction + inventory) / this.#mostBacklog) ** 2))
   }
 
   /** A call has arrived. */

@@ -56,7 +56,7 @@ export async function runRescueSeed(seed: number): Promise<RescueSeedResult> {
   world.onStarted = ({ id, driver }) => {
     const see = assignments.watcher(id)
     driver.onRegistry((state) => {
-      if (generationOf(state.nextOrder) === 0) return
+      if (generationOf(state.nextOrdinal) === 0) return
       // Later shards live on live boots, which no boot of the old generation is.
       if (rescued.size === 0)
         for (const { key, owner } of state.shards.values())

@@ -65,11 +65,11 @@ export class Names {
     if (message.kind === 'accept') this.registryLog(message.successor.key, message.successor.term)
     else if (message.kind === 'pointer') this.registryLog(message.pointer.key, message.pointer.term)
     else if (message.kind === 'append' && message.class === 'registry')
-      this.registryLog(message.log, message.order)
+      this.registryLog(message.log, message.ordinal)
   }
 
   learnJournals({ journals }: RegistryState): void {
-    for (const { key, boot } of [...journals.values()].sort((one, two) => one.order - two.order)) {
+    for (const { key, boot } of [...journals.values()].sort((one, two) => one.ordinal - two.ordinal)) {
       if (this.#logs.has(key)) continue
       const of = `journal of ${peerOfBoot(boot)}`
       this.#name(key, `${of} #${this.#next(of)}`)

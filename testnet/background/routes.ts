@@ -13,23 +13,23 @@ type Handlers = {
   ) => BackgroundMethods[R]['response'] | Promise<BackgroundMethods[R]['response']>
 }
 
-const index = integer(Number.MIN_SAFE_INTEGER)
-const peer = object<BackgroundMethods['POST /v1/kill']['request']>({ peer: index })
-const start = object<BackgroundMethods['POST /v1/start']['request']>({ peer: index, wipe: flag })
-const cut = object<BackgroundMethods['POST /v1/cut']['request']>({ from: index, to: index, oneWay: flag })
+const number = integer(Number.MIN_SAFE_INTEGER)
+const peer = object<BackgroundMethods['POST /v1/kill']['request']>({ peer: number })
+const start = object<BackgroundMethods['POST /v1/start']['request']>({ peer: number, wipe: flag })
+const cut = object<BackgroundMethods['POST /v1/cut']['request']>({ from: number, to: number, oneWay: flag })
 
 /** `net` refuses while the peers are still starting; `down` ends everything. */
 export function backgroundRoutes(net: () => Testnet, down: () => Promise<void>): Handlers {
   /** Returns the peer's number if its process is in one of these states, and throws otherwise. */
-  const inState = (index: number, ...wanted: readonly string[]): number => {
+  const inState = (number: number, ...wanted: readonly string[]): number => {
     const { peers } = net()
-    const found = peers[index]
+    const found = peers[number]
     if (found === undefined)
-      throw badInput(`there is no peer ${index} in this testnet: ${range(peers.length)}`)
+      throw badInput(`there is no peer ${number} in this testnet: ${range(peers.length)}`)
     const { state } = found
-    if (wanted.includes(state.kind)) return index
+    if (wanted.includes(state.kind)) return number
     const is = state.kind === 'stopped' ? `not running (${state.why})` : state.kind
-    throw new RequestError(409, 'PEER_STATE', `peer ${index} is ${is}, it has to be ${wanted.join(' or ')}`)
+    throw new RequestError(409, 'PEER_STATE', `peer ${number} is ${is}, it has to be ${wanted.join(' or ')}`)
   }
   return {
     'GET /v1/testnet': () => statusOf(net()),
@@ -46,14 +46,14 @@ export function backgroundRoutes(net: () => Testnet, down: () => Promise<void>):
       return {}
     },
     'POST /v1/start': async (body) => {
-      const { peer: index, wipe } = bodyOf(start, body)
-      await net().start(inState(index, 'stopped'), { wipe })
+      const { peer: number, wipe } = bodyOf(start, body)
+      await net().start(inState(number, 'stopped'), { wipe })
       return {}
     },
     'POST /v1/deploy': async () => ({ deployed: await net().deploy() }),
     'POST /v1/cut': (body) => {
       const { from, to, oneWay } = bodyOf(cut, body)
-      for (const index of [from, to]) inState(index, 'running', 'frozen', 'stopped')
+      for (const number of [from, to]) inState(number, 'running', 'frozen', 'stopped')
       if (from === to) throw badInput(`a peer has no link to itself: name two of them`)
       net().links.set(from, to, { cut: true })
       if (!oneWay) net().links.set(to, from, { cut: true })
@@ -73,8 +73,8 @@ export function backgroundRoutes(net: () => Testnet, down: () => Promise<void>):
 const range = (peers: number): string => (peers === 1 ? 'it has peer 0' : `it has peers 0 to ${peers - 1}`)
 
 async function statusOf(net: Testnet): Promise<BackgroundStatus> {
-  const indexes = net.peers.map(({ index }) => index)
-  const pairs = indexes.flatMap((from) => indexes.map((to) => ({ from, to })))
+  const numbers = net.peers.map(({ number }) => number)
+  const pairs = numbers.flatMap((from) => numbers.map((to) => ({ from, to })))
   return {
     dir: net.dir,
     pid: process.pid,
@@ -84,15 +84,15 @@ async function statusOf(net: Testnet): Promise<BackgroundStatus> {
   }
 }
 
-function peerOf(net: Testnet, { index, process, peerId, seen }: PeerView): BackgroundPeer {
-  const { pid } = net.peer(index)
+function peerOf(net: Testnet, { number, process, peerId, seen }: PeerView): BackgroundPeer {
+  const { pid } = net.peer(number)
   return {
-    index,
-    name: `peer-${index}`,
+    number,
+    name: `peer-${number}`,
     ...(pid !== undefined && { pid }),
     process,
     ...(peerId !== undefined && { peerId }),
-    dataDir: peerDir(net.dir, index),
+    dataDir: peerDir(net.dir, number),
     ...(seen !== undefined && {
       isHead: seen.status.isHead,
       actors: seen.status.actorsHere,

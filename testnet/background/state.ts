@@ -33,8 +33,8 @@ const content = object<TestnetFile>({ pid: integer(1), peers: integer(1), actors
 
 const fileOf = (dir: string): string => join(dir, 'testnet.json')
 export const supervisorLog = (dir: string): string => join(dir, 'supervisor.log')
-export const peerDir = (dir: string, index: number): string => join(dir, `peer-${index}`)
-export const peerLog = (dir: string, index: number): string => join(dir, `peer-${index}.log`)
+export const peerDir = (dir: string, number: number): string => join(dir, `peer-${number}`)
+export const peerLog = (dir: string, number: number): string => join(dir, `peer-${number}.log`)
 
 /** Undefined if the directory has no testnet. */
 export function readTestnet(dir: string): TestnetFile | undefined {
@@ -70,10 +70,10 @@ export function claim(dir: string, file: TestnetFile): boolean {
 /** [remove-only-own-files]. For a testnet whose supervisor is gone or about to end. */
 export function removeTestnet(dir: string): void {
   const { peers = 0 } = readTestnet(dir) ?? {}
-  for (let index = 0; index < peers; index++) {
-    killFrozen(peerDir(dir, index))
-    rmSync(peerDir(dir, index), { recursive: true, force: true, maxRetries: 3 })
-    rmSync(peerLog(dir, index), { force: true })
+  for (let number = 0; number < peers; number++) {
+    killFrozen(peerDir(dir, number))
+    rmSync(peerDir(dir, number), { recursive: true, force: true, maxRetries: 3 })
+    rmSync(peerLog(dir, number), { force: true })
   }
   removeLocation(dir)
   rmSync(supervisorLog(dir), { force: true })

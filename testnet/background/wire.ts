@@ -4,7 +4,7 @@ import type { DeployStep } from '../deploy.ts'
 import type { FrontOptions } from '../front.ts'
 
 export interface BackgroundPeer {
-  readonly index: number
+  readonly number: number
   readonly name: string
   /** Missing while it has no process. */
   readonly pid?: number

@@ -169,7 +169,7 @@ class Chaos {
       (peer) => void this.#drive(net, peer).catch(() => {}),
     )
     this.#attacker = attacker
-    await Promise.all(net.peers.map(({ index }) => this.#drive(net, index)))
+    await Promise.all(net.peers.map(({ number }) => this.#drive(net, number)))
     this.#enter('calm')
     await sleep(CALM_MS)
     const { script } = this.#options
@@ -229,7 +229,7 @@ class Chaos {
 
   /** Whether a client of a running peer still waits for an answer to a call that it made before that moment. */
   #isAnyoneWaiting(net: Testnet, since: number): boolean {
-    const present = new Set(net.peers.map(({ index, starts }) => clientsOf(index, starts)))
+    const present = new Set(net.peers.map(({ number, starts }) => clientsOf(number, starts)))
     return this.#history.operations.some(
       ({ id, start, end }) =>
         end === undefined && start < since && present.has(id.slice(0, id.indexOf('.', id.indexOf('.') + 1))),
@@ -257,16 +257,16 @@ class Chaos {
   #supervise(net: Testnet): void {
     if (!this.#isHostile) return
     const away = new Set(this.#attacker?.active.flatMap(({ peers }) => peers))
-    for (const { index, state } of net.peers) {
-      const isExpected = away.has(index) || !this.#drivenStart.has(index) || this.#starting.has(index)
+    for (const { number, state } of net.peers) {
+      const isExpected = away.has(number) || !this.#drivenStart.has(number) || this.#starting.has(number)
       if (state.kind !== 'stopped' || isExpected) continue
       this.#ended++
-      this.#starting.add(index)
+      this.#starting.add(number)
       void net
-        .start(index)
-        .then(() => this.#drive(net, index))
+        .start(number)
+        .then(() => this.#drive(net, number))
         .catch(() => {}) // it ended again, or the run is over
-        .finally(() => this.#starting.delete(index))
+        .finally(() => this.#starting.delete(number))
     }
   }
 

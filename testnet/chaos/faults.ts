@@ -65,8 +65,8 @@ const oneDisk =
     const seen = answering(views)
     const isMending = seen.some((view) => view.seen.status.warnings.some((text) => text.includes('damaged')))
     if (seen.length < net.peers.length || isMending || !isWholeNow(views)) return 'copies are being restored'
-    const suspect = seen.find((view) => view.index === harmed && view.seen.status.uptimeMs < SCRUBBED_MS)
-    const peer = suspect?.index ?? at(seen, draws[0]!)!.index
+    const suspect = seen.find((view) => view.number === harmed && view.seen.status.uptimeMs < SCRUBBED_MS)
+    const peer = suspect?.number ?? at(seen, draws[0]!)!.number
     return { ...attack(peer, draws), peers: [peer] }
   }
 
@@ -129,7 +129,7 @@ const CHOOSE: Readonly<Record<FaultKind, Choose>> = {
     return whole ? killed([head, host]) : 'copies are being restored'
   },
   'kill-all': ({ net, away }) =>
-    away.size > 0 ? 'another fault is under way' : killed(net.peers.map(({ index }) => index)),
+    away.size > 0 ? 'another fault is under way' : killed(net.peers.map(({ number }) => number)),
   freeze: (target, draws) => {
     if (!canFreeze()) return 'this system has no SIGSTOP, with which it is done'
     const chosen = one((peer) => ({
@@ -151,7 +151,7 @@ const CHOOSE: Readonly<Record<FaultKind, Choose>> = {
   deploy: ({ net, away }) => {
     if (away.size > 0) return 'another fault is under way'
     // It claims all peers, so that no other fault takes a second one away [only-minority-away].
-    const peers = net.peers.map(({ index }) => index)
+    const peers = net.peers.map(({ number }) => number)
     return {
       peers,
       during: (_net, started) => net.deploy(({ peer }) => started(peer)).finally(() => startAll(net, peers)),

@@ -18,8 +18,8 @@ import {
 export const LINK_FAULTS = {
   partition: (target, draws) => {
     const group = target.net.peers
-      .map(({ index }) => index)
-      .filter((index) => draws[index % draws.length]! < 0.5)
+      .map(({ number }) => number)
+      .filter((number) => draws[number % draws.length]! < 0.5)
     const rest = others(target.net, group)
     if (group.length === 0 || rest.length === 0) return 'the draw put everybody on one side'
     const minority = group.length < rest.length ? group : rest
@@ -75,7 +75,7 @@ export const LINK_FAULTS = {
     const everybody = draws[3]! < 0.5
     const isAway = everybody && loss > MOST_MILD_LOSS
     if (isAway && spare(target) < 1) return 'no more peers can be spared'
-    const peer = at(isAway ? running(target) : net.peers.map(({ index }) => index), draws[0]!)
+    const peer = at(isAway ? running(target) : net.peers.map(({ number }) => number), draws[0]!)
     if (peer === undefined) return 'no peer is running'
     const rest = others(net, [peer])
     const [outwards, inwards] = [draws[5]! < 0.7, draws[5]! >= 0.3]

@@ -25,12 +25,12 @@ export interface Sample {
 
 /** Leaves out peers that did not answer. */
 export async function sample(peer: Peer, views: readonly PeerView[], at: number): Promise<readonly Sample[]> {
-  const seen = views.find(({ index }) => index === peer.index)?.seen
+  const seen = views.find(({ number }) => number === peer.number)?.seen
   if (seen === undefined || peer.pid === undefined) return []
   const { rss, heapUsed } = seen.status.memory
   const [descriptors, start] = [descriptorsOf(peer.pid), peer.starts]
   const disk = (await filesBelow(peer.dir)).reduce((sum, { bytes }) => sum + bytes, 0)
-  return [{ peer: peer.index, at, start, rss, heapUsed, ...processorOf(peer.pid), descriptors, disk }]
+  return [{ peer: peer.number, at, start, rss, heapUsed, ...processorOf(peer.pid), descriptors, disk }]
 }
 
 function processorOf(pid: number): Pick<Sample, 'ranMs' | 'waitedMs'> {

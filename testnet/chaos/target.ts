@@ -40,8 +40,8 @@ export const at = <Item>(items: readonly Item[], draw: number): Item | undefined
   items[Math.floor(draw * items.length)]
 export const running = ({ net, away }: Target): readonly number[] =>
   net.peers
-    .filter(({ state, index }) => state.kind === 'running' && !away.has(index))
-    .map(({ index }) => index)
+    .filter(({ state, number }) => state.kind === 'running' && !away.has(number))
+    .map(({ number }) => number)
 export const spare = ({ net, away }: Target): number => Math.ceil(net.peers.length / 2) - 1 - away.size
 
 /** The peer that a majority of the others considers the head and the host of some actor. */
@@ -54,7 +54,7 @@ export function headOf({ net, views }: Target): number | undefined {
 }
 export function hostsOf({ net, views }: Target): readonly number[] {
   const ids = new Set(answering(views).flatMap(({ seen }) => seen.groups.map(({ peer }) => peer?.peerId)))
-  return net.peers.filter(({ peerId }) => peerId !== undefined && ids.has(peerId)).map(({ index }) => index)
+  return net.peers.filter(({ peerId }) => peerId !== undefined && ids.has(peerId)).map(({ number }) => number)
 }
 
 export const one =
@@ -79,7 +79,7 @@ export const among = (
     ]),
   )
 export const others = (net: Testnet, peers: readonly number[]): readonly number[] =>
-  net.peers.map(({ index }) => index).filter((index) => !peers.includes(index))
+  net.peers.map(({ number }) => number).filter((number) => !peers.includes(number))
 
 /** Those of the actors that are on these peers, as the registry of another peer says. */
 export function hostedBy(
@@ -88,7 +88,7 @@ export function hostedBy(
   actors: Iterable<ActorKey>,
 ): readonly string[] {
   const ids = new Set(peers.map((peer) => net.peer(peer).peerId))
-  const witness = answering(views).find(({ index }) => !peers.includes(index)) ?? answering(views)[0]
+  const witness = answering(views).find(({ number }) => !peers.includes(number)) ?? answering(views)[0]
   return [...actors].filter((actor) => {
     const host = witness && groupOf(witness.seen, typeOfActor(actor), nameOfActor(actor))?.peer
     return host && ids.has(host.peerId)

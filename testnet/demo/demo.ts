@@ -129,7 +129,7 @@ class Demo {
     await this.#forEach(this.#names, async (name, i) => {
       await net.call(i % this.#size, 'Ledger', name, 'tokens', [], CALL_TIMEOUT_MS)
     })
-    for (const peer of net.peers) await this.#startLoad(net, peer.index)
+    for (const peer of net.peers) await this.#startLoad(net, peer.number)
     this.#enter('steady load')
     await this.#calm()
     await this.#killAndRecover(net, 'busiest host', busiestHost)
@@ -139,7 +139,8 @@ class Demo {
     const reunited = await this.#bringBack(net)
     await this.#calm()
     this.#enter('ending the load')
-    for (const { index } of net.peers.filter((peer) => peer.state.kind === 'running')) await net.unload(index)
+    for (const { number } of net.peers.filter((peer) => peer.state.kind === 'running'))
+      await net.unload(number)
     const seconds = (performance.now() - loadedAt) / 1000
     this.#enter('reading every actor')
     const ledgers = await this.#readAll(net)
@@ -166,7 +167,7 @@ class Demo {
     const views = await net.views()
     const peer = choose(views)
     const { peerId } = net.peer(peer)
-    const witness = answering(views).find((view) => view.index !== peer)
+    const witness = answering(views).find((view) => view.number !== peer)
     if (peerId === undefined || witness === undefined) throw new Error('there is nobody to kill')
     const lost = this.#names.filter((name) => groupOf(witness.seen, 'Ledger', name)?.peer?.peerId === peerId)
     this.#enter(`kill -9 ${what} (peer-${peer}, ${lost.length} actors)`)
@@ -271,7 +272,7 @@ function busiestHost(views: readonly PeerView[]): number {
     .sort((a, b) => b.seen.status.actorsHere - a.seen.status.actorsHere)
   const [busiest] = hosts
   if (busiest === undefined) throw new Error('no peer but the head answers')
-  return busiest.index
+  return busiest.number
 }
 
 async function until(holds: () => boolean | Promise<boolean>, timeoutMs: number): Promise<boolean> {

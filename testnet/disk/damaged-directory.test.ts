@@ -189,12 +189,12 @@ describe('the inventory of sleeping actors', () => {
     }
   }
   function ruin(dataDir: string): void {
-    const index = join(dataDir, 'index')
-    for (const name of readdirSync(index)) writeFileSync(join(index, name), 'garbage')
+    const inventory = join(dataDir, 'inventory')
+    for (const name of readdirSync(inventory)) writeFileSync(join(inventory, name), 'garbage')
   }
 
   test.each([
-    ['is gone', 1, (dataDir: string) => lose(dataDir, 'index')],
+    ['is gone', 1, (dataDir: string) => lose(dataDir, 'inventory')],
     ['is unreadable', 1, ruin],
     // With four peers, the cold segments of one shard have different replicas.
     ['outlives its store', 4, (dataDir: string) => lose(dataDir, 'store')],
@@ -204,10 +204,10 @@ describe('the inventory of sleeping actors', () => {
     async (_how, size, spoil) => {
       const nodes = await meshOf(size, options)
       // Only the replicas of a cold segment have an inventory, and all actors may have fallen asleep in open journals.
-      const indexed = () => nodes.find(({ dataDir }) => existsSync(join(dataDir, 'index')))
+      const withInventory = () => nodes.find(({ dataDir }) => existsSync(join(dataDir, 'inventory')))
       await addToAll(nodes[0], 1)
-      while (indexed() === undefined) await add(nodes[0])
-      const first = indexed()!
+      while (withInventory() === undefined) await add(nodes[0])
+      const first = withInventory()!
       const others = nodes.filter((node) => node !== first)
       const { dataDir } = first
       await whole([first, ...others])
@@ -258,7 +258,7 @@ describe('the file of a cold segment', () => {
         damageFile(file, damage)
         // Only a read finds wrong bytes, and a new inventory reads everything.
         if (damage === 'flip' || damage === 'zero')
-          rmSync(join(dataDir, 'index'), { recursive: true, force: true })
+          rmSync(join(dataDir, 'inventory'), { recursive: true, force: true })
         lose(dataDir, ...alsoLost)
         nodes[2] = await start({ ...options, dataDir })
         await vi.waitFor(() => expect(readFileSync(file).equals(sound), damage).toBe(true), 30_000)

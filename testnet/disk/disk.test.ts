@@ -15,7 +15,7 @@ const tokens = Array.from({ length: TOKENS }, (_, n) => `t${n}`)
 async function hostAndCaller(net: Testnet): Promise<readonly [host: number, caller: number]> {
   await net.call(0, 'Ledger', 'a', 'tokens')
   const host = net.hostOf(await net.views(), 'Ledger', 'a')
-  return [host, net.peers.find(({ index }) => index !== host)!.index]
+  return [host, net.peers.find(({ number }) => number !== host)!.number]
 }
 
 /** Makes one call after the other. `between` runs in the middle. */
@@ -27,7 +27,7 @@ async function addAll(net: Testnet, caller: number, between: () => Promise<void>
 }
 
 async function allAgree(net: Testnet): Promise<void> {
-  for (const { index } of net.peers) expect(await net.call(index, 'Ledger', 'a', 'tokens')).toEqual(tokens)
+  for (const { number } of net.peers) expect(await net.call(number, 'Ledger', 'a', 'tokens')).toEqual(tokens)
 }
 
 test.skipIf(!canFillDisk()).each([0, 700, 5000])(
@@ -54,7 +54,7 @@ test.skipIf(!canFillDisk()).each([0, 700, 5000])(
 test("a replica's disk is slow: calls continue at the speed of the others", async () => {
   const net = await createTestnet(3, { teardown: onTestFinished })
   const [host, caller] = await hostAndCaller(net)
-  const replica = net.peers.find(({ index }) => index !== host && index !== caller)!.index
+  const replica = net.peers.find(({ number }) => number !== host && number !== caller)!.number
   await addAll(net, caller, () => net.slowDisk(replica, 1000))
   await net.slowDisk(host, 300)
   await net.kill(caller)

@@ -36,7 +36,7 @@ async function meshOn(...sizes: readonly number[]) {
   /** Whether each document has its content. */
   const docs = new Map<string, boolean>()
   const running = () => net.peers.filter(({ state }) => state.kind === 'running')
-  const via = (): number => running()[0]!.index
+  const via = (): number => running()[0]!.number
   const each = async (names: readonly string[], work: (name: string) => Promise<unknown>): Promise<void> => {
     for (let at = 0; at < names.length; at += AT_A_TIME)
       await Promise.all(names.slice(at, at + AT_A_TIME).map(work))
@@ -182,8 +182,8 @@ onDisks(
     expect(actors).toBeGreaterThan(200)
     await net.kill(net.headOf(await net.views()))
     await mesh.readBack()
-    await Promise.all(net.peers.map(({ index }) => net.kill(index)))
-    await Promise.all(net.peers.map(({ index }) => net.start(index)))
+    await Promise.all(net.peers.map(({ number }) => net.kill(number)))
+    await Promise.all(net.peers.map(({ number }) => net.start(number)))
     await mesh.fill()
     await mesh.remove(2, 'delete')
     await mesh.recovers()

@@ -26,7 +26,7 @@ test.skipIf(!canMount()).each([300, 20_000, 200_000])(
       for (let n = 0; !isOver; n++) {
         const key = await store.createLog()
         const blocks = Array.from({ length: 5 }, () => randomBytes(bytes))
-        await store.persist({ logs: { [key]: { key, class: 'journal', order: n } } })
+        await store.persist({ logs: { [key]: { key, class: 'journal', ordinal: n } } })
         for (const block of blocks) await store.append(key, block)
         await store.sync()
         if (n % 2 === 0) while ((await store.moveToFile(key, blocks.length)) === 'more');

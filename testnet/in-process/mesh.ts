@@ -320,7 +320,7 @@ export class SimMesh {
       const members = driver.members().map((member) => `${member.peer}:${member.liveness}`)
       const journals = [...(registry?.journals.values() ?? [])].map(
         (journal) =>
-          `${journal.order}@${journal.boot.slice(0, 10)}:${journal.status.kind}[${journal.replicas.map(({ peer }) => peer)}]`,
+          `${journal.ordinal}@${journal.boot.slice(0, 10)}:${journal.status.kind}[${journal.replicas.map(({ peer }) => peer)}]`,
       )
       const boots = [...(registry?.boots.values() ?? [])].map(
         (boot) => `${boot.boot.slice(0, 12)}:${boot.status}`,

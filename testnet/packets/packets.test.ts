@@ -103,7 +103,7 @@ test.skipIf('missing' in found)(
     const net = await createTestnet(3, { links: 'packets', teardown: onTestFinished })
     await net.call(0, 'Ledger', 'a', 'tokens')
     const host = net.hostOf(await net.views(), 'Ledger', 'a')
-    const [caller, other] = net.peers.map(({ index }) => index).filter((index) => index !== host)
+    const [caller, other] = net.peers.map(({ number }) => number).filter((number) => number !== host)
     const acknowledged: string[] = []
     const before = net.links.packets!
     expect(before.lost).toBe(0)
@@ -122,8 +122,8 @@ test.skipIf('missing' in found)(
     const after = net.links.packets!
     expect(after.retransmitted).toBeGreaterThan(before.retransmitted)
     await net.settled()
-    for (const { index } of net.peers)
-      expect(await net.call(index, 'Ledger', 'a', 'tokens')).toEqual(acknowledged)
+    for (const { number } of net.peers)
+      expect(await net.call(number, 'Ledger', 'a', 'tokens')).toEqual(acknowledged)
     expect(net.links.packets!.lost).toBe(after.lost)
   },
   60_000,

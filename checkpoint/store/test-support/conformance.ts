@@ -440,7 +440,7 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
 
   describe(`${name}: hard state`, () => {
     const boots = [bootId(peerId('peer'), '01')]
-    const hardState = { key: NO_LOG, class: 'journal', order: 1 } as const
+    const hardState = { key: NO_LOG, class: 'journal', ordinal: 1 } as const
 
     it('keeps its id and folds patches, per log and per peer', async () => {
       const harness = await disk()

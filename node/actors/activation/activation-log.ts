@@ -103,7 +103,7 @@ export class ActivationLog {
   }
   /** The same, and that owner did not hand it over. */
   get wasLost(): boolean {
-    return this.wasAwake && this.#recovered!.kind !== 'release'
+    return this.wasAwake && this.#recovered!.kind !== 'handOver'
   }
   get side(): JournalSide {
     return this.#init.services.journals.side(this.entry.options.class)

@@ -81,8 +81,8 @@ export class Outcomes {
       await log.confirmed() // [commit-after-decision], [abort-is-presumed]
       return isDecided ? YES : NO
     }
-    if (kind === 'commit' || kind === 'abort' || kind === 'release') {
-      const isPrepared = kind !== 'release' && taskQueue?.prepared?.attempt === attempt
+    if (kind === 'commit' || kind === 'abort' || kind === 'unlock') {
+      const isPrepared = kind !== 'unlock' && taskQueue?.prepared?.attempt === attempt
       if (isPrepared) this.#resolve(kind === 'commit')
       else branch?.abortUnlessPrepared()
       // A deposed owner may never have seen the prepared entry [decision-stays-until-applied].

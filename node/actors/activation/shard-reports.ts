@@ -89,7 +89,7 @@ export class ShardReports {
     this.#boot = boot
     this.#counting = new Debounce(clock, COUNT_MS, () => void this.#tellCounts())
     this.#notices = new Batches(clock, (_, notices) => this.#tell({ kind: 'notice', boot, notices }), 0)
-    this.#audits = new Batches(clock, (_, calls) => this.#tell({ kind: 'audit', orders: calls }), 0)
+    this.#audits = new Batches(clock, (_, calls) => this.#tell({ kind: 'audit', calls }), 0)
     this.#versions = new Batches(clock, (version, shards) =>
       this.#tell({ kind: 'migrating', boot, version, shards }),
     )
@@ -104,10 +104,10 @@ export class ShardReports {
 
   /** Higher than every incarnation that the name has had, also one whose records are gone. */
   nextIncarnation({ key, epoch, incarnation }: ActorEntry): number {
-    const { shards, lostOrders } = this.#mesh.registry!
+    const { shards, lostOrdinals } = this.#mesh.registry!
     return (
       Math.max(
-        numbersFrom(lostOrders.length, epoch - 1),
+        numbersFrom(lostOrdinals.length, epoch - 1),
         incarnation,
         this.#ended.get(shards.keyOf(key)) ?? 0,
       ) + 1

@@ -177,19 +177,22 @@ export class Directory {
     const unreadable = new Map<LogKey, string>()
     const read = new Set<number>()
     let last: string | undefined
-    const add = async ({ key: journal, order, status, boot }: JournalEntry): Promise<void> => {
-      if (read.has(order) || (status.kind !== 'open' && status.length === 0)) return
+    const add = async ({ key: journal, ordinal, status, boot }: JournalEntry): Promise<void> => {
+      if (read.has(ordinal) || (status.kind !== 'open' && status.length === 0)) return
       try {
-        const { orders, rows, doubt } = await this.#rowsOf(
-          { journal, order, length: status.kind === 'open' ? 0 : status.length },
+        const { ordinals, rows, doubt } = await this.#rowsOf(
+          { journal, ordinal, length: status.kind === 'open' ? 0 : status.length },
           boot,
           range,
         )
         if (doubt) unreadable.set(journal, doubt)
         // While a replica builds its inventory, each answer repeats all earlier ones.
         for (const [actor, own] of rows)
-          traces.set(actor, [...(traces.get(actor) ?? []), ...own.filter(({ order }) => !read.has(order))])
-        for (const each of orders) read.add(each)
+          traces.set(actor, [
+            ...(traces.get(actor) ?? []),
+            ...own.filter(({ ordinal }) => !read.has(ordinal)),
+          ])
+        for (const each of ordinals) read.add(each)
         const end = rows[range.limit - 1]?.[0]
         if (end !== undefined && end < (last ?? `${end}\0`)) last = end
       } catch (error) {

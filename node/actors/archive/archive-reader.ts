@@ -220,21 +220,21 @@ export class ArchiveReader {
     return this.#logs.get(key) ?? this.#logs.set(key, new StoredLog(this.catalog.store, entry)).get(key)!
   }
 
-  journals(): readonly { readonly order: number; readonly log: StoredLog }[] {
+  journals(): readonly { readonly ordinal: number; readonly log: StoredLog }[] {
     return [...this.catalog.logs.values()]
       .filter((log) => log.class === 'journal' && log.length > 0 && !this.catalog.isExpired(log))
-      .map(({ key, order }) => ({ order, log: this.log(key) }))
+      .map(({ key, ordinal }) => ({ ordinal, log: this.log(key) }))
   }
 
   #pastUpTo(cut: Cut): Past {
     return {
       terms: (stamp) =>
         [...this.catalog.logs.values()]
-          .filter((log) => log.class === 'registry' && log.order <= cut.order && log.begunAt! <= stamp)
-          .sort((a, b) => b.order - a.order)
+          .filter((log) => log.class === 'registry' && log.ordinal <= cut.ordinal && log.begunAt! <= stamp)
+          .sort((a, b) => b.ordinal - a.ordinal)
           .slice(0, 1)
           .map((log) => {
-            const length = log.order === cut.order ? cut.blocks : log.length
+            const length = log.ordinal === cut.ordinal ? cut.blocks : log.length
             return { mark: log.key, length, blocks: (from) => this.log(log.key, length).scan(from, length) }
           }),
       lengthAt: async (journal, stamp) =>

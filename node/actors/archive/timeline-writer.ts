@@ -77,7 +77,7 @@ export class Overtaken extends Error {
 }
 
 /** What a round wants the archive to have of one log. */
-interface Wanted extends Pick<ArchivedLog, 'key' | 'class' | 'order' | 'begunAt'> {
+interface Wanted extends Pick<ArchivedLog, 'key' | 'class' | 'ordinal' | 'begunAt'> {
   readonly length: number
   readonly hasEnded: boolean
   blocks(from: number, to: number): Blocks
@@ -226,7 +226,7 @@ export class TimelineWriter {
     // A peer with a slow clock stamps a command below the cut, so the stamps do not show all changes.
     const isBehind =
       (before?.stamp ?? -1) < Math.min(newest, cut?.stamp ?? -1) ||
-      before?.order !== cut?.order ||
+      before?.ordinal !== cut?.ordinal ||
       before?.blocks !== cut?.blocks
     const isNewSpan = committed.spans.at(-1)?.to === undefined && this.#spans.at(-1)?.to !== undefined
     if (this.#changed.size > 0 || isBehind || isNewSpan || this.catalog.isBaseWanted) await this.#commit()
@@ -270,10 +270,10 @@ export class TimelineWriter {
     const known = this.#entryOf(key) ?? this.#passed.get(key)
     const ordinals = (): number[] =>
       [...this.catalog.logs.values(), ...this.#changed.values(), ...this.#passed.values()].flatMap((log) =>
-        log.class === 'registry' ? log.order : [],
+        log.class === 'registry' ? log.ordinal : [],
       )
-    const order = known?.class === 'registry' ? known.order : Math.max(0, ...ordinals()) + 1
-    this.#passed.set(key, { key, class: 'registry', order, begunAt, length, hasEnded: !isNewest, blocks })
+    const ordinal = known?.class === 'registry' ? known.ordinal : Math.max(0, ...ordinals()) + 1
+    this.#passed.set(key, { key, class: 'registry', ordinal, begunAt, length, hasEnded: !isNewest, blocks })
   }
 
   /** From the mesh, or else from the archive. */
@@ -287,7 +287,7 @@ export class TimelineWriter {
     if (entry) yield* new StoredLog(this.catalog.store, entry).scan(next, Math.min(entry.length, term.length))
   }
 
-  #wantedOf({ key, order, status, coldSegment }: JournalEntry, acknowledged = 0): Wanted {
+  #wantedOf({ key, ordinal, status, coldSegment }: JournalEntry, acknowledged = 0): Wanted {
     const isOpen = status.kind === 'open'
     const mayBeShorter = isOpen || (status.kind === 'sealed' && status.loss !== undefined)
     if (!mayBeShorter && (this.#entryOf(key)?.length ?? 0) > status.length)
@@ -295,7 +295,7 @@ export class TimelineWriter {
     return {
       key,
       class: 'journal',
-      order,
+      ordinal,
       length: isOpen ? acknowledged : status.length,
       hasEnded: !isOpen,
       isCold: coldSegment !== undefined,
@@ -313,25 +313,26 @@ export class TimelineWriter {
     // A log that another archiver had just begun may have been taken for a stray.
     return (
       entry.length < length ||
-      (hasEnded && !entry.index) ||
+      (hasEnded && !entry.inventory) ||
       this.#spoiled.has(key) ||
       entry.retiredAt !== undefined
     )
   }
 
   async #upload(log: Wanted): Promise<void> {
-    const { key, order, begunAt, length, hasEnded } = log
+    const { key, ordinal, begunAt, length, hasEnded } = log
     const { mesh, goOn } = this.#init
     const known = this.#entryOf(key)
     const isInUse = log.class === 'journal' ? log.unneededAt === undefined : !hasEnded
     // An accepted loss can shorten a journal, and a rescue can make it longer again.
     const isAnew =
-      !known || (isInUse && (this.#spoiled.has(key) || (known.index !== undefined && known.length < length)))
+      !known ||
+      (isInUse && (this.#spoiled.has(key) || (known.inventory !== undefined && known.length < length)))
     const entry = isAnew ? emptyLog(key) : known
     const keep = (uploaded: LogEntry): void =>
-      void this.#changed.set(key, { ...uploaded, class: log.class, order, begunAt, retiredAt: undefined })
-    if (entry.index && entry.length < length) this.#lose(log)
-    if (entry.index) return keep(entry)
+      void this.#changed.set(key, { ...uploaded, class: log.class, ordinal, begunAt, retiredAt: undefined })
+    if (entry.inventory && entry.length < length) this.#lose(log)
+    if (entry.inventory) return keep(entry)
     const upload =
       (!isAnew && this.#uploads.get(key)) || new LogUpload(this.catalog.store, entry, log.class === 'journal')
     this.#uploads.delete(key) // It is of no use after a failure.
@@ -375,7 +376,7 @@ export class TimelineWriter {
   /** [strays-expire]. They are not removed at once, because only a manifest shows that this peer is still the archiver. */
   async #adoptStrays(): Promise<void> {
     for (const key of await logsIn(this.catalog.store))
-      if (!this.#entryOf(key)) this.#changed.set(key, { ...emptyLog(key), class: 'journal', order: 0 })
+      if (!this.#entryOf(key)) this.#changed.set(key, { ...emptyLog(key), class: 'journal', ordinal: 0 })
     this.#mayHaveStrays = false
   }
 
@@ -402,7 +403,10 @@ export class TimelineWriter {
     const span = this.#spans.at(-1)!
     if (stamp === undefined || stamp < Math.max(span.from, span.to?.stamp ?? 0, sealed)) return newest
     const { mark, length: blocks } = terms.at(terms.depth)!
-    this.#spans = this.#spans.with(-1, { ...span, to: { stamp, order: this.#entryOf(mark)!.order, blocks } })
+    this.#spans = this.#spans.with(-1, {
+      ...span,
+      to: { stamp, ordinal: this.#entryOf(mark)!.ordinal, blocks },
+    })
     return newest
   }
 

@@ -131,15 +131,15 @@ export function writeMoment(
     for (const journal of table.journals.values()) {
       const upload = new LogUpload(store, emptyLog(journal.key), true)
       for await (const blocks of blocksIn(journal)) await upload.add(blocks)
-      logs.push({ ...(await upload.finish()), class: 'journal', order: journal.order })
+      logs.push({ ...(await upload.finish()), class: 'journal', ordinal: journal.ordinal })
     }
     // The registry is a log with nothing but a snapshot.
     const { meshId, clockSteps } = table
     const upload = new LogUpload(store, emptyLog(meshId), false)
     await upload.add(snapshotBlocks(table, { encode, decode }))
     const blocks = upload.length
-    logs.push({ ...(await upload.flush()), class: 'registry', order: 1, begunAt: table.stamp })
-    const spans = [{ from: stamp, to: { stamp, order: 1, blocks } }]
+    logs.push({ ...(await upload.flush()), class: 'registry', ordinal: 1, begunAt: table.stamp })
+    const spans = [{ from: stamp, to: { stamp, ordinal: 1, blocks } }]
     const position = { mark: meshId, depth: 0, generation: 0, blocks }
     await new Catalog(store).commit({ meshId, clockSteps, spans, position }, logs)
   })

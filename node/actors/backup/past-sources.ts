@@ -93,11 +93,11 @@ export class PastSources {
 
   async #find(journal: JournalEntry, time?: number): Promise<Copy> {
     const { mesh, journalCopies, pastLogs } = this.#parts
-    const { key, order } = journal
+    const { key, ordinal } = journal
     const length = lengthOf(journal)
     // The replicas may have dropped a journal of whose retirement this peer has yet to learn.
     await mesh.catchUp()
-    if (mesh.registry!.journals.has(key)) return journalCopies.live({ journal: key, order, length })
+    if (mesh.registry!.journals.has(key)) return journalCopies.live({ journal: key, ordinal, length })
     const retained = await pastLogs.open(key, length).catch((error: Error) => error)
     if (retained !== undefined && !(retained instanceof Error)) return retained
     const archive = await this.#opened(time)

@@ -61,13 +61,13 @@ export async function foundRestoredMesh(
   const key = await store.createLog()
   const replica = { peer: self, store: store.hardState.storeId }
   restoreRegistry(table, { meshId: key, replica, logs: imported, succeeds })
-  const term = firstOf(table.lostOrders.length)
-  const hardState = (log: LogKey, logClass: LogHardState['class'], order: number): LogHardState => ({
+  const term = firstOf(table.lostOrdinals.length)
+  const hardState = (log: LogKey, logClass: LogHardState['class'], ordinal: number): LogHardState => ({
     key: log,
     class: logClass,
-    order,
+    ordinal,
   })
-  const logs = [...table.journals.values()].map((each) => hardState(each.key, 'journal', each.order))
+  const logs = [...table.journals.values()].map((each) => hardState(each.key, 'journal', each.ordinal))
   for (const block of snapshotBlocks(table, { encode, decode })) await store.append(key, block)
   const pointer: Pointer = {
     term,
@@ -77,7 +77,7 @@ export async function foundRestoredMesh(
     parent: null,
     lineage: NO_ANCESTORS,
     meshId: key,
-    rescues: table.lostOrders.map(() => key),
+    rescues: table.lostOrdinals.map(() => key),
     addresses: {},
   }
   const all = [hardState(key, 'registry', term), ...logs]

@@ -227,7 +227,7 @@ class Runner {
     // While this boot lives, nothing else frees the lease.
     while (!this.#aborted.signal.aborted)
       try {
-        return void (await this.#call('release'))
+        return void (await this.#call('giveUp'))
       } catch {
         if (!this.#aborted.signal.aborted) await this.#woken.wait(afterError.next())
       }

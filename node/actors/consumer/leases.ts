@@ -62,7 +62,7 @@ export const leasesOn = (mesh: MeshHandle, clock: Clock): ActorClass =>
       return this.#renew(name, { ...known, ...position })
     }
 
-    release(name: string, boot: BootId): void {
+    giveUp(name: string, boot: BootId): void {
       const known = this.state.consumers.get(name)
       if (known?.holder === boot) this.state.consumers.set(name, { ...known, holder: undefined })
     }

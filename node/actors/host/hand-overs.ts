@@ -1,4 +1,4 @@
-// Hands over the shards that the registry wants elsewhere: their actors leave, and `released` is repeated to whoever is head
+// Hands over the shards that the registry wants elsewhere: their actors leave, and `handedOver` is repeated to whoever is head
 // until the registry shows it [seal-or-hand-over]. Actors that sleep stay where they are, in the shard's segments.
 //
 // - [serve-until-head-answers] A moving shard serves until the head answers. The link may work in one direction only, and a
@@ -128,7 +128,7 @@ export class HandOvers {
     const length = (open && journals.acknowledged(open.key)) ?? 0
     const timeoutMs = Math.min(INVENTORY_MS, this.#leftMs / 2)
     if (open === undefined || length < FEW_BLOCKS || timeoutMs <= 0) return undefined
-    const { key: journal, order, replicas } = open
+    const { key: journal, ordinal, replicas } = open
     const others = mesh
       .members()
       .filter(
@@ -139,7 +139,7 @@ export class HandOvers {
       this.#inventorying.get(journal) ??
       Promise.allSettled(
         others.map(({ peer }) =>
-          mesh.ask(peer, DUE, { journal, order, length, after: FIRST_DUE, limit: 1 }, timeoutMs),
+          mesh.ask(peer, DUE, { journal, ordinal, length, after: FIRST_DUE, limit: 1 }, timeoutMs),
         ),
       ).finally(() => this.#inventorying.delete(journal))
     this.#inventorying.set(journal, inventorying)
@@ -253,7 +253,7 @@ export class HandOvers {
   async #report(journal: LogKey, items: readonly HandedOver[]): Promise<void> {
     const length = Math.max(...items.map((item) => item.length))
     const shards = items.map(({ length: _, ...item }) => ({ ...item, owner: null }))
-    await this.#init.mesh.command({ kind: 'released', boot: this.#init.boot, journal, length, shards })
+    await this.#init.mesh.command({ kind: 'handedOver', boot: this.#init.boot, journal, length, shards })
   }
 
   #isPending({ key, epoch }: ShardEntry): boolean {

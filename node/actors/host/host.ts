@@ -472,7 +472,7 @@ export class Host {
         return activation?.branch?.isVoting ? activation.branch.ended : undefined
       },
       confirm: () => journals.confirm(options.class),
-      losses: () => (mesh.registry?.lostOrders.length ?? 0) + (this.#residents.shardOf(key)?.losses ?? 0),
+      losses: () => (mesh.registry?.lostOrdinals.length ?? 0) + (this.#residents.shardOf(key)?.losses ?? 0),
     }
   }
 

@@ -187,7 +187,7 @@ function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServic
     ]
   return {
     ...init,
-    generation: () => mesh.registry?.lostOrders.length ?? 0,
+    generation: () => mesh.registry?.lostOrdinals.length ?? 0,
     wakeAt: (actor, at) => wakeUps.set(actor, at),
     places: new StepPlaces({
       clock,

@@ -78,7 +78,7 @@ export type Step = { readonly attempt: string } & (
   /** Asks whether the attempt's view of the actor has held until now, and unlocks it without a change. */
   | ({ readonly kind: 'validate' } & Seen)
   /** Unlocks the actor, unless it is prepared. Any peer may say that, at any time. */
-  | { readonly kind: 'release' }
+  | { readonly kind: 'unlock' }
   /** Only from the primary. */
   | { readonly kind: 'commit' }
   | { readonly kind: 'abort' }
@@ -135,7 +135,7 @@ export const step = variants<Step, 'kind'>('kind', {
   claim: { ...seen, partners: list(actor) },
   prepare: { ...seen, primary: actor },
   validate: seen,
-  release: { attempt: name },
+  unlock: { attempt: name },
   commit: { attempt: name },
   abort: { attempt: name },
   outcome: { attempt: name },

@@ -130,8 +130,8 @@ export class ChangeFeed {
     const { mesh, reader } = this.#parts
     const { id, ...goal } = await this.#goal({ want, flush })
     const early = this.#statesIn(goal.tails)
-    for (const [{ key: journal, order }, to] of goal.journals)
-      for (let from = blockAt(reachOf(this.cursor!.read, order)); from < to; ) {
+    for (const [{ key: journal, ordinal }, to] of goal.journals)
+      for (let from = blockAt(reachOf(this.cursor!.read, ordinal)); from < to; ) {
         const asked = { journal, type: this.#type, from, to }
         const { mentions: recent } = goal.tails.get(journal)!
         const scanned = recent
@@ -142,10 +142,13 @@ export class ChangeFeed {
               (peer) => reader.ask(peer, SCAN, asked),
             )
         if (!this.hasAllStates) await mesh.background.spend('backfill', (scanned.to - from) / 2)
-        const mentions = scanned.mentions.filter((mention) => this.#isNew(order, mention))
-        yield* this.#batches(mentions, { cut: goal.cut, at: [order, scanned.to] }, want, early)
+        const mentions = scanned.mentions.filter((mention) => this.#isNew(ordinal, mention))
+        yield* this.#batches(mentions, { cut: goal.cut, at: [ordinal, scanned.to] }, want, early)
         from = scanned.to
-        this.cursor = { ...this.cursor!, read: advanced(this.cursor!.read, goal.cut, order, offsetOf(from)) }
+        this.cursor = {
+          ...this.cursor!,
+          read: advanced(this.cursor!.read, goal.cut, ordinal, offsetOf(from)),
+        }
         this.progress = progressOf(this.cursor.read, goal)
       }
     this.cursor = { era: this.cursor!.era, known: goal.cut, read: goal.cut }
@@ -243,9 +246,9 @@ export class ChangeFeed {
       if (typeOfActor(shard.key) === this.#type)
         for (const { journal } of openSegments(registry, shard)) needed.add(journal)
     const journals = Array.from(needed, (key) => registry.journals.get(key)!).sort(
-      (a, b) => a.order - b.order,
+      (a, b) => a.ordinal - b.ordinal,
     )
-    const id = `${eraOf(registry, this.#type)} ${journals.map(({ order, status }) => order + status.kind)}`
+    const id = `${eraOf(registry, this.#type)} ${journals.map(({ ordinal, status }) => ordinal + status.kind)}`
     this.#sources = { of: registry, journals, id }
     return this.#sources
   }
@@ -259,19 +262,19 @@ export class ChangeFeed {
     guessed.catch(() => {})
     await mesh.catchUp(ANSWER_MS)
     const { of: registry, journals, id } = this.#sourcesNow()
-    const { nextOrder } = registry
+    const { nextOrdinal } = registry
     const era = eraOf(registry, this.#type)
     const open = registry.journals.recent().filter(({ status }) => status.kind === 'open')
     const tails = await (id === guess?.id ? guessed : this.#tails(journals, how))
     const read = this.cursor?.read ?? NOTHING
-    const reach = ({ key, order, status }: JournalEntry): number => {
+    const reach = ({ key, ordinal, status }: JournalEntry): number => {
       const tail = tails.get(key)
       if (tail) return offsetOf(tail.length)
       // Another open journal may become a source later. What it had of the type until now was copied, or is forgotten.
       const written = offsetOf((status.kind === 'open' && status.written) || 0)
-      return Math.max(written, Math.min(reachOf(read, order), Number.MAX_SAFE_INTEGER))
+      return Math.max(written, Math.min(reachOf(read, ordinal), Number.MAX_SAFE_INTEGER))
     }
-    const cut: Cut = [nextOrder, open.map((journal) => [journal.order, reach(journal)])]
+    const cut: Cut = [nextOrdinal, open.map((journal) => [journal.ordinal, reach(journal)])]
     if (this.cursor !== undefined) checkCursor(this.cursor, mesh.registry!, this.#type, cut)
     this.cursor ??= { era, known: NOTHING, read, first: cut }
     return { id, cut, tails, journals: journals.map((journal) => [journal, tails.get(journal.key)!.ofType]) }
@@ -282,9 +285,9 @@ export class ChangeFeed {
     { want, flush = false }: PassOptions,
   ): Promise<ReadonlyMap<LogKey, Tail>> {
     const { read, known } = this.cursor ?? {}
-    const tailOf = ({ key: journal, boot, status, order }: JournalEntry): Tail | Promise<Tail> => {
+    const tailOf = ({ key: journal, boot, status, ordinal }: JournalEntry): Tail | Promise<Tail> => {
       if (status.kind !== 'open') return { length: status.length, ofType: status.length }
-      const from = this.hasAllStates ? blockAt(reachOf(read!, order)) : Number.POSITIVE_INFINITY
+      const from = this.hasAllStates ? blockAt(reachOf(read!, ordinal)) : Number.POSITIVE_INFINITY
       const changes = Number.isFinite(from) ? { from, known: known!, want } : undefined
       return this.#parts.requests.ask(boot, TAIL, { journal, type: this.#type, flush, changes }, ANSWER_MS)
     }
@@ -304,9 +307,9 @@ export class ChangeFeed {
     return early
   }
 
-  async #poll({ key: journal, boot, order }: JournalEntry, until: number): Promise<void> {
+  async #poll({ key: journal, boot, ordinal }: JournalEntry, until: number): Promise<void> {
     const { requests, clock } = this.#parts
-    const read = (): number => blockAt(reachOf(this.cursor!.read, order))
+    const read = (): number => blockAt(reachOf(this.cursor!.read, ordinal))
     this.#polled.add(journal)
     try {
       for (let ofType = 0; ofType <= read() && clock.now() < until; ) {
@@ -385,9 +388,9 @@ function take(early: Early, mentions: readonly Mention[]): Map<ActorKey, Latest 
 
 function progressOf(read: Cut, { journals }: Goal): number {
   let [done, all] = [0, 0]
-  for (const [{ order, coldSegment }, end] of journals) {
+  for (const [{ ordinal, coldSegment }, end] of journals) {
     const bytes = coldSegment?.bytes ?? end * BLOCK_BYTES
-    if (end > 0) done += bytes * Math.min(1, blockAt(reachOf(read, order)) / end)
+    if (end > 0) done += bytes * Math.min(1, blockAt(reachOf(read, ordinal)) / end)
     all += bytes
   }
   return done / Math.max(1, all)

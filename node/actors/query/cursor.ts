@@ -49,9 +49,9 @@ export interface Cursor {
 }
 
 /** Changes whenever actors of the type may have vanished or gone back without a record. */
-export function eraOf({ meshId, lostOrders, shards }: RegistryState, type: string): string {
+export function eraOf({ meshId, lostOrdinals, shards }: RegistryState, type: string): string {
   const resets = shards.types.get(type)?.resets ?? 0
-  return hash('sha256', `${meshId} ${lostOrders.length} ${type} ${resets}`, 'base64url').slice(0, 8)
+  return hash('sha256', `${meshId} ${lostOrdinals.length} ${type} ${resets}`, 'base64url').slice(0, 8)
 }
 
 /** [cursor-expires]. `logs`: all that the mesh has written. */

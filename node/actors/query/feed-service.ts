@@ -398,7 +398,7 @@ export class FeedService {
 
   /** Whether the reader meets the name's newest record elsewhere in its pass. */
   #comesAnyway({ journal, written }: Resident, { unless }: StatesRequest): boolean {
-    const ordinal = journal && this.#parts.mesh.registry!.journals.get(journal)?.order
+    const ordinal = journal && this.#parts.mesh.registry!.journals.get(journal)?.ordinal
     const block = written?.blocks.at(-1)
     if (unless === undefined || ordinal === undefined || block === undefined) return false
     return covers(unless.cut, [ordinal, block]) && (ordinal !== unless.at[0] || block >= unless.at[1])

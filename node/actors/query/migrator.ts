@@ -82,7 +82,7 @@ export class Migrator {
   readonly #retry: Debounce
   /** By boot and type: the digest of the fields of its class, which never changes. */
   readonly #shapes = new Map<BootId, Map<string, string>>()
-  /** On a new machine, finding a state waits for the index of all cold segments. Each repeat of the request joins that. */
+  /** On a new machine, finding a state waits for the inventory of all cold segments. Each repeat of the request joins that. */
   readonly #learning = new Map<string, Promise<string>>()
   /** The types that this peer works on. True while that has no failure to wait for. */
   readonly #running = new Map<string, boolean>()

@@ -60,7 +60,7 @@ interface Run {
   /** Its time is that at which the run was due. */
   readonly seed: Seed
   /** Somebody has asked for it. */
-  readonly isOrdered?: true
+  readonly isRequested?: true
 }
 
 interface State {
@@ -113,7 +113,7 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
           `the run of ${id} from ${new Date(open.running.at).toISOString()} is still under way. "mesh explain ${job.actor}/${job.name ?? id}" says whether its actor answers`,
         )
       const seed = { id: hashOf(`job ${this.context.idempotencyKey}`), at: Math.floor(clock.wall()) }
-      this.#begin(id, { job, seed, isOrdered: true })
+      this.#begin(id, { job, seed, isRequested: true })
     }
 
     /** The retry of a dead letter ends here too, although it is in no line. */
@@ -177,7 +177,7 @@ const noSuchJob = (id: string, known: readonly JobStatus[]): BadInputError =>
     `no running host declares a job ${JSON.stringify(id)}. ${known.length > 0 ? `They declare ${known.map(({ name }) => name).join(', ')}` : 'Add it to the jobs of defineMesh'}`,
   )
 
-function sendRun(id: string, { job, seed, isOrdered }: Run): void {
+function sendRun(id: string, { job, seed, isRequested }: Run): void {
   const { cron, timeZone, actor, name = id, method } = job
   const { key: target, init } = makeTarget(actor, name, undefined, [])
   // The built-in actor never runs in a worker, so it has the draft itself.
@@ -189,7 +189,7 @@ function sendRun(id: string, { job, seed, isOrdered }: Run): void {
     args: encode([new Date(seed.at)]),
     init,
     seed: { ...seed },
-    origin: { job: [id, cron, timeZone], ...(isOrdered && { isOrdered }) },
+    origin: { job: [id, cron, timeZone], ...(isRequested && { isRequested }) },
     ...traceForLater(),
   })
 }

@@ -200,7 +200,7 @@ export class TaskQueueRunner {
 
   /** The run of a job is a send, too. But it completes no change [pause-splits-no-work], and no other send waits for it. */
   #send(entry: SendEntry): void {
-    const isByCalendar = this.#init.entry.key === JOBS && entry.origin?.job && !entry.origin.isOrdered
+    const isByCalendar = this.#init.entry.key === JOBS && entry.origin?.job && !entry.origin.isRequested
     if (isByCalendar && this.#isPaused) this.#waitForResume(entry)
     else this.#neededOutbox.add(entry)
   }

@@ -152,7 +152,7 @@ export class TransactionCalls implements InTransaction {
     this.failure = failure
     this.cancellation.cancel()
     for (const { actor, found } of this.participants.values()) if (found !== 'absent') this.#called.add(actor)
-    for (const actor of this.#called) this.#init.steps.tell(actor, 'release', this.name)
+    for (const actor of this.#called) this.#init.steps.tell(actor, 'unlock', this.name)
     this.#changed?.()
   }
 

@@ -74,7 +74,7 @@ export class Steps {
   }
 
   /** If the message is lost, the actor asks. */
-  tell(actor: ActorKey, kind: 'release' | 'abort', attempt: string): void {
+  tell(actor: ActorKey, kind: 'unlock' | 'abort', attempt: string): void {
     this.ask(actor, { kind, attempt }, NOTICE_MS).catch(() => {})
   }
 

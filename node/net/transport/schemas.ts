@@ -241,7 +241,7 @@ export const commands: Variants<Command, 'kind'> = {
     shards: list(object<Item<'counted'>>({ shard: actor, tally: tuple<Tally>(count, count, count) }), MANY),
   },
   audit: {
-    orders: list(
+    calls: list(
       object<AuditedCall>({ action: oneOf('delete', 'stop', 'kill'), actor: singleActor, by: peer }),
       MANY,
     ),
@@ -266,12 +266,12 @@ export const commands: Variants<Command, 'kind'> = {
   acceptLoss: { boot, refusal: nullable(longText) },
   assign: { shards: list(object<Item<'assign'>>({ ...shardEpoch, owner: boot }), MANY) },
   move: { ...shardEpoch, to: optional(peer) },
-  released: {
+  handedOver: {
     boot,
     journal: log,
     length: count,
     shards: list(
-      object<Item<'released'>>({ ...shardEpoch, version: optional(count), owner: nullable(boot) }),
+      object<Item<'handedOver'>>({ ...shardEpoch, version: optional(count), owner: nullable(boot) }),
       MANY,
     ),
   },
@@ -372,7 +372,7 @@ const relayed: Variants<RelayedMessage, 'kind'> = {
   seal: {
     log,
     store,
-    order: count,
+    ordinal: count,
     ballot,
     registry: flag,
     force: oneOf('none', 'refused', 'consent', 'newer-boot', 'cut-off'),
@@ -414,7 +414,7 @@ export const messages: Variants<MeshMessage, 'kind'> = {
     log,
     store,
     class: oneOf('registry', 'journal'),
-    order: count,
+    ordinal: count,
     from: count,
     proofs: blocks,
     length: count,
@@ -447,7 +447,7 @@ export const messages: Variants<MeshMessage, 'kind'> = {
     rescuing: flag,
     damaged: flag,
     copies: list(object<RegistryCopy>({ log, term: count, length: count }), 1_000),
-    journals: list(object<JournalCopy>({ log, order: count, length: count }), 100_000),
+    journals: list(object<JournalCopy>({ log, ordinal: count, length: count }), 100_000),
   },
   relay: { to: peer, message },
   relayed: { from: peer, boot, message },

@@ -45,7 +45,7 @@ export function auditsOf(
       return said('role', `voted for ${whom} as an admin${hasWon ? ', which it is now' : ''}`)
     }
     case 'audit':
-      return command.orders.flatMap(({ action, actor, by }) =>
+      return command.calls.flatMap(({ action, actor, by }) =>
         action === 'kill'
           ? said('restart', `killed ${actor}`, refOf(by))
           : said('delete', `deleted ${actor}${action === 'stop' ? ', and kept its name' : ''}`, refOf(by)),

@@ -207,7 +207,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
     for (const [index, node] of [a, b, c].entries()) {
       const [victim, other] = [victims[index]!, victims[(index + 1) % 3]!]
       const { store } = victim.registry!.peers.get(victim.self)!
-      const { key: log, order } = [...victim.registry!.journals.values()][0]!
+      const { key: log, ordinal } = [...victim.registry!.journals.values()][0]!
       const pointer = { ...victim.pointer!, term: 1000, key: logKey('ab'.repeat(32)) }
       const ballot = { n: 1000, boot: own.boot }
       const issued = {
@@ -229,14 +229,14 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
           log,
           store,
           class: 'journal',
-          order,
+          ordinal,
           from: 0,
           proofs: [],
           length: 0,
           commit: 0,
           pointer,
         },
-        { kind: 'seal', log, store, order, ballot, registry: false, force: 'refused' },
+        { kind: 'seal', log, store, ordinal, ballot, registry: false, force: 'refused' },
         { kind: 'accept', log: victim.pointer!.key, store, ballot, successor: pointer },
         { kind: 'fill', log, store, upTo: 0, hash: '', source: own.self },
         { kind: 'confirm', log, store, round: 1 },

@@ -164,7 +164,7 @@ const OBSERVED: readonly Observed[] = [
   {
     name: 'actor_mesh.background.backlog',
     unit: 'By',
-    description: 'Size of the journals that wait for compaction or indexing.',
+    description: 'Size of the journals that wait for compaction or for their inventory.',
     values: ({ background }) =>
       Object.entries(background.backlogBytes).map(([work, bytes]) => [bytes, { 'actor_mesh.work': work }]),
   },

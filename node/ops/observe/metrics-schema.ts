@@ -62,7 +62,7 @@ const metrics = object<Omit<MeasuredPeer, 'missing'>>({
   background: object({
     spentMs: object({
       compaction: number,
-      indexing: number,
+      inventory: number,
       copying: number,
       passivation: number,
       scrubbing: number,
@@ -70,7 +70,7 @@ const metrics = object<Omit<MeasuredPeer, 'missing'>>({
       migration: number,
       backup: number,
     }),
-    backlogBytes: object({ compaction: number, indexing: number }),
+    backlogBytes: object({ compaction: number, inventory: number }),
   }),
   eventLoop: object({ p50Ms: number, p99Ms: number, maxMs: number }),
   processor: number,

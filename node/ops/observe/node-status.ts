@@ -247,7 +247,7 @@ export function groupStatuses(driver: MeshDriver, runtime: Runtime): readonly Gr
   return [...registry.shards.values()].flatMap(partsOf).map(({ actor, count }) => {
     const { name, durable: _, unsaved: __, ...status } = actorStatus(actor, driver, runtime)
     return isHashed(actor.key)
-      ? { ...status, count, shard: { index: numberOfShard(actor.key), of: registry.shards.perType } }
+      ? { ...status, count, shard: { number: numberOfShard(actor.key), of: registry.shards.perType } }
       : { ...status, count, name }
   })
 }

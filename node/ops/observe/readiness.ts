@@ -234,13 +234,13 @@ export class Readiness {
           : Math.max(0, majorityLength(replicas.map((replica) => lengthAt(first, replica.peer, key))))
       return lengthAt(last, peer, key) < acknowledged // [count-complete-replicas]
     })
-    // It would get the shards of the next peer that stops, whose calls would wait for the index.
-    const isIndexing = !this.#hasServed && this.#driver.background.backlog.indexing > 0
+    // It would get the shards of the next peer that stops, whose calls would wait for the inventory.
+    const isTakingInventory = !this.#hasServed && this.#driver.background.backlog.inventory > 0
     return [
       ...ofPeers,
       ...ofCopies,
       ...this.#lastIndexReplicas(last),
-      ...(isIndexing ? [passing('the peer is still indexing its copies')] : []),
+      ...(isTakingInventory ? [passing('the peer is still taking the inventory of its copies')] : []),
     ]
   }
 }

@@ -25,7 +25,7 @@ const GB = 2 ** 30
 /** A mesh of one peer that has the actors. */
 async function watched(
   ofMesh: () => readonly Warning[] = () => [],
-  background = { share: 0, backlog: { compaction: 0, indexing: 0 } },
+  background = { share: 0, backlog: { compaction: 0, inventory: 0 } },
 ): Promise<Watched> {
   const mesh = runtimeMesh()
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => void mesh.clock.set(ms, resolve))
@@ -268,7 +268,7 @@ test('a disk that will be full is told in time, and one that a backup fills for 
 })
 
 test('background work that slows the calls is named', async () => {
-  const background = { share: 0.2, backlog: { compaction: 200 * 2 ** 20, indexing: 0 } }
+  const background = { share: 0.2, backlog: { compaction: 200 * 2 ** 20, inventory: 0 } }
   const peer = await watched(undefined, background)
   await peer.pass(5)
   expect(peer.told).toEqual([])

@@ -72,17 +72,17 @@ export class Warnings {
 
 function ofBacklog({
   share,
-  backlog: { compaction, indexing },
+  backlog: { compaction, inventory },
 }: WarningsInit['background']): readonly Warning[] {
   if (share < NOTICED_SHARE) return []
-  const work = compaction > indexing ? 'compaction' : 'indexing'
-  const mib = Math.round((compaction + indexing) / 2 ** 20)
+  const work = compaction > inventory ? 'compaction' : 'inventory of journals'
+  const mib = Math.round((compaction + inventory) / 2 ** 20)
   return [
     {
       key: 'backlog',
       code: 'BACKLOG',
       text: `the mesh's own ${work} is behind by ${mib} MiB, and takes time from the calls of this peer. That passes after a bulk load or a new disk. If it lasts, add hosts`,
-      over: 'compaction and indexing keep up again',
+      over: 'compaction and the inventory keep up again',
     },
   ]
 }

@@ -200,7 +200,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     background: {
       spentMs: {
         compaction: 0,
-        indexing: 0,
+        inventory: 0,
         copying: 0,
         passivation: 0,
         scrubbing: 0,
@@ -208,7 +208,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
         backfill: 0,
         migration: 0,
       },
-      backlogBytes: { compaction: 0, indexing: 0 },
+      backlogBytes: { compaction: 0, inventory: 0 },
     },
     headChanges: 0,
     indexes: [],

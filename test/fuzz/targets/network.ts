@@ -225,7 +225,7 @@ const callFrames = [
   ].map((answer) => ({ kind: 'answer', token, answer })),
 ]
 
-const extent = { journal: log, order: 1, length: 3 }
+const extent = { journal: log, ordinal: 1, length: 3 }
 const upTo = { incarnation: 1, epoch: 1, sequence: 1 }
 const journalFrames = [
   { ...extent, actor: life.actor, ...upTo },
@@ -234,14 +234,14 @@ const journalFrames = [
   { ...extent, prefix: 'A/', after: '', limit: 5 },
   { ...extent, after: [1, life.actor], limit: 5 },
   {
-    orders: [1],
-    rows: [[life.actor, [{ ...upTo, order: 1, blocks: [1], wakeAt: 9, absence: 'deleted', endedAt: 9 }]]],
+    ordinals: [1],
+    rows: [[life.actor, [{ ...upTo, ordinal: 1, blocks: [1], wakeAt: 9, absence: 'deleted', endedAt: 9 }]]],
   },
   [[1, life.actor]],
   [['A shard 1', [[1, 2, 1]]]],
   { actor, epoch: 1 },
   { incarnation: 1, absence: 'stopped' },
-  { journal: log, indexes: [1] },
+  { journal: log, blockNumbers: [1] },
   [1],
   [args],
   [[life.actor, [1, 2]]],

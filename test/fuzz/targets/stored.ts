@@ -153,7 +153,7 @@ const blockOf = (records: readonly EncodedRecord[], partBytes?: number): Uint8Ar
   )
 const blocks = [
   blockOf([snapshot, ...deltas]),
-  blockOf([record(1, 'release', large)], 200),
+  blockOf([record(1, 'handOver', large)], 200),
   blockOf([{ ...snapshot, tags: { absence: 'deleted', endedAt: 9 } }]),
 ]
 
@@ -193,7 +193,7 @@ const hardState = await written(async (file) => {
     hardState: { storeId: 's' as StoreId, boots: [boot], logs: {}, peers },
     version: 0,
   })
-  await journal.append([{ pointer, logs: { [log]: { key: log, class: 'journal', order: 1 } } }])
+  await journal.append([{ pointer, logs: { [log]: { key: log, class: 'journal', ordinal: 1 } } }])
   await journal.append([
     { logs: { [log]: null }, peers },
     { journalLowWaterMark: 2, copied: 'torn' },
@@ -238,12 +238,12 @@ await new Catalog(archive).commit(
     meshId: log,
     clockSteps: [[5, 1]],
     spans: [
-      { from: 1, to: { stamp: 9, order: 1, blocks: 1 } },
+      { from: 1, to: { stamp: 9, ordinal: 1, blocks: 1 } },
       { from: 12, gap: 'lost' },
     ],
     position: { mark: log, depth: 0, generation: 0, blocks: 1 },
   },
-  [{ ...(await upload.flush()), class: 'journal', order: 1 }],
+  [{ ...(await upload.flush()), class: 'journal', ordinal: 1 }],
 )
 const manifest = encode((await archive.getValue(FIRST_MANIFEST, (value) => value)).value)
 

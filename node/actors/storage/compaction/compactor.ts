@@ -276,7 +276,7 @@ export class Compactor {
     // The oldest first, because that makes tombstones in the others unnecessary.
     const [due] = coldSegments
       .filter((use) => this.#known(use).verdict === 'compact' || (!isExhausted && isDue(use)))
-      .sort((a, b) => a.journal.order - b.journal.order)
+      .sort((a, b) => a.journal.ordinal - b.journal.ordinal)
     if (due) return void this.#work(due, (use) => this.#compact(use, isExhausted))
     const stale = coldSegments.filter((each) => this.#known(each).weighedAt < this.#changes)
     if (stale.length === 0) return
@@ -288,10 +288,10 @@ export class Compactor {
     void this.#work(oldest, (use) => this.#weighAgain(use))
   }
 
-  #known({ journal: { key, order } }: Listed | Use): KnownColdSegment {
+  #known({ journal: { key, ordinal } }: Listed | Use): KnownColdSegment {
     // A shared segment is freed only when all its hosts have left it. So on a full disk they go in the same order.
     const rank = () =>
-      this.#init.mesh.quota.isFull ? Number.MAX_SAFE_INTEGER - 1 - order : hash53(this.#init.boot + key)
+      this.#init.mesh.quota.isFull ? Number.MAX_SAFE_INTEGER - 1 - ordinal : hash53(this.#init.boot + key)
     const known = this.#coldSegments
     return known.get(key) ?? known.set(key, { verdict: undefined, weighedAt: -1 - rank() }).get(key)!
   }

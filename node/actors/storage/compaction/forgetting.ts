@@ -38,7 +38,7 @@ export class Forgetting {
   async deletions(): Promise<readonly Deletion[]> {
     const { mesh, reader } = this.#parts
     for (const [key, { journal, blockNumber, names }] of this.#unread) {
-      const ordinal = mesh.registry!.journals.get(journal)?.order
+      const ordinal = mesh.registry!.journals.get(journal)?.ordinal
       // Without the journal, another owner has let the tombstones go, and has reported them.
       const [block] = ordinal === undefined ? [] : await reader.blocksAt(journal, [blockNumber])
       // A tombstone may have been copied many times, but its header says where the deletion was.

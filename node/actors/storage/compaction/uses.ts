@@ -9,8 +9,8 @@ import type { Extent } from '../inventory/cold-segment-inventory.ts'
 
 export const segmentsIn = (
   { segments }: ShardEntry,
-  { order }: { readonly order: number },
-): readonly Segment[] => segments.filter((segment) => segment.order === order)
+  { ordinal }: { readonly ordinal: number },
+): readonly Segment[] => segments.filter((segment) => segment.ordinal === ordinal)
 
 /** How the shards list one journal now. */
 export interface Listing {
@@ -80,9 +80,10 @@ export class Uses {
       : { added: shard.segments, removed: before?.segments ?? [] }
     this.#count(shard, added, 1)
     if (before) this.#count(before, removed, -1)
-    const known = new Set(hasStayed ? removed.map(({ order, epoch }) => `${order} ${epoch}`) : [])
-    for (const { journal, order, epoch } of added)
-      if (!hasStayed || !known.has(`${order} ${epoch}`)) this.#listings.get(journal)!.arrivals = this.#updates
+    const known = new Set(hasStayed ? removed.map(({ ordinal, epoch }) => `${ordinal} ${epoch}`) : [])
+    for (const { journal, ordinal, epoch } of added)
+      if (!hasStayed || !known.has(`${ordinal} ${epoch}`))
+        this.#listings.get(journal)!.arrivals = this.#updates
   }
 
   #count({ options, epoch }: ShardEntry, segments: readonly Segment[], by: 1 | -1): void {

@@ -100,8 +100,8 @@ export class Eraser {
     const { erasure, journals } = registry
     const term = mesh.pointer!.term
     const old = mesh.logsOnDisk.filter((log) => isBefore(erasure, log) && !journals.has(log.key))
-    const isAboutToGo = ({ retired, class: logClass, order }: LogHardState): boolean =>
-      retired === true || (logClass === 'registry' && generationOf(order) === generationOf(term))
+    const isAboutToGo = ({ retired, class: logClass, ordinal }: LogHardState): boolean =>
+      retired === true || (logClass === 'registry' && generationOf(ordinal) === generationOf(term))
     if (old.some(isAboutToGo))
       this.#look.ask() // [purge-after-drop]
     else void this.#purge(erasure, old.length > 0)
@@ -163,6 +163,6 @@ export class Eraser {
 
 const isBefore = (
   erasure: Erasure,
-  { class: logClass, order }: Pick<LogHardState, 'class' | 'order'>,
+  { class: logClass, ordinal }: Pick<LogHardState, 'class' | 'ordinal'>,
 ): boolean =>
-  order >= 0 && (logClass === 'registry' ? order <= erasure.term - TERMS_KEPT : order < erasure.order)
+  ordinal >= 0 && (logClass === 'registry' ? ordinal <= erasure.term - TERMS_KEPT : ordinal < erasure.ordinal)

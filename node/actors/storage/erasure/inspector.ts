@@ -59,7 +59,7 @@ export class Inspector {
   #nextStep(): Promise<unknown> | undefined {
     const { mesh, boot, evacuate } = this.#init
     const registry = mesh.registry!
-    const { at, order, inspected, left } = registry.erasure
+    const { at, ordinal, inspected, left } = registry.erasure
     if (left === 0 || (inspectorOf(registry) ?? mesh.pointer?.writer) !== boot) return undefined
     // Nothing may be copied into a journal that is still to be inspected.
     if (
@@ -71,7 +71,7 @@ export class Inspector {
 
     const condemned = condemnedJournals(registry)
     if (!condemned.every((journal) => isStranded(registry, journal))) return undefined // [one-segment-at-a-time]
-    const erasure = `${at} ${order}`
+    const erasure = `${at} ${ordinal}`
     if (this.#tried.erasure !== erasure) this.#tried = { erasure, journals: new Set() }
     const untried = condemned.find(({ key }) => !this.#tried.journals.has(key))
     if (untried !== undefined) {
@@ -79,10 +79,10 @@ export class Inspector {
       return this.#patiently(() => evacuate(untried.key))
     }
 
-    if (inspected >= order) return undefined
+    if (inspected >= ordinal) return undefined
     const rest = [...registry.journals.values()]
-      .filter((journal) => journal.order >= inspected && journal.order < order)
-      .sort((a, b) => a.order - b.order)
+      .filter((journal) => journal.ordinal >= inspected && journal.ordinal < ordinal)
+      .sort((a, b) => a.ordinal - b.ordinal)
     return rest[0] && this.#isUnsettled(rest[0]) ? undefined : this.#inspect(rest)
   }
 
@@ -93,20 +93,20 @@ export class Inspector {
 
   async #inspect(journals: readonly JournalEntry[]): Promise<void> {
     const { mesh, clock } = this.#init
-    const { round, order } = mesh.registry!.erasure
+    const { round, ordinal } = mesh.registry!.erasure
     const report = async (below: number, condemned?: LogKey): Promise<void> => {
       const result = await mesh.command({ kind: 'inspected', round, below, ...(condemned && { condemned }) })
       if (!result.ok) throw new Error(result.detail)
     }
     const until = clock.now() + REPORT_MS
     for (const journal of journals) {
-      if (clock.now() >= until || this.#isUnsettled(journal)) return report(journal.order)
+      if (clock.now() >= until || this.#isUnsettled(journal)) return report(journal.ordinal)
       // What cannot be read is not known to be clean.
       const isClean = (await this.#patiently(() => this.#spare(journal.key))) ?? false
       if (this.#stopped) return
-      if (!isClean) return report(journal.order, journal.key)
+      if (!isClean) return report(journal.ordinal, journal.key)
     }
-    await report(order)
+    await report(ordinal)
   }
 
   /** Resolves with false if the journal has to be condemned instead. */
@@ -115,10 +115,10 @@ export class Inspector {
     const { journals, erasure } = mesh.registry!
     const entry = journals.get(journal)
     if (entry === undefined || erasure.condemned.includes(journal)) return true // There is nothing more to do about it.
-    const { order, status } = entry
-    if (order < erasure.rewriteBelow || status.kind === 'open') return false
+    const { ordinal, status } = entry
+    if (ordinal < erasure.rewriteBelow || status.kind === 'open') return false
     if (status.length === 0) return true
-    const extent = { journal, order, length: status.length }
+    const extent = { journal, ordinal, length: status.length }
     if (await hasErasedData(this.#init, extent)) return false
     // No owner does this for a stranded journal, whose inventory would stay in memory.
     if (entry.coldSegment === undefined)

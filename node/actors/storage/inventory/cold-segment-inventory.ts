@@ -32,13 +32,13 @@ const PRESENT = Uint8Array.of(1)
 /** A journal up to a length. */
 export interface Extent {
   readonly journal: LogKey
-  readonly order: number
+  readonly ordinal: number
   readonly length: number
 }
 
 /** A trace in the journal with that ordinal. */
 export interface PlacedTrace extends Trace {
-  readonly order: number
+  readonly ordinal: number
 }
 
 /** A name with its traces, in each journal the newest first. */
@@ -114,7 +114,7 @@ export class ColdSegmentInventory {
 
   /** `inventory` has read all of the cold segment. Only one cold segment may be added or removed at a time. */
   async add(extent: Extent, inventory: JournalInventory, summary: Summary): Promise<void> {
-    const { order, length } = extent
+    const { ordinal, length } = extent
     const names = [...inventory.actors()]
     await this.#table.write([lineOf(extent, false)]) // [only-complete-inventory]
     for (let from = 0; from < names.length; from += NAMES_PER_WRITE) {
@@ -122,39 +122,39 @@ export class ColdSegmentInventory {
       for (const [actor, others] of await this.find(names.slice(from, from + NAMES_PER_WRITE))) {
         await this.#throttle(NAME_RECORDS)
         const traces = inventory.traces(actor, length)
-        changes.push(rowOf(actor, [...others, ...traces.map((trace) => ({ ...trace, order }))]))
+        changes.push(rowOf(actor, [...others, ...traces.map((trace) => ({ ...trace, ordinal }))]))
         changes.push([
-          within('j', order) + actor,
+          within('j', ordinal) + actor,
           encode([inventory.blocks(actor, length), inventory.contents(actor, length)] satisfies NameLine),
         ])
         for (const at of traces.flatMap(timesOf))
-          changes.push([within('t', order) + digits(at) + actor, PRESENT])
+          changes.push([within('t', ordinal) + digits(at) + actor, PRESENT])
       }
       await this.#table.write(changes)
     }
-    await this.#table.write([[`s${order}`, encode(summary)], lineOf(extent, true)])
+    await this.#table.write([[`s${ordinal}`, encode(summary)], lineOf(extent, true)])
   }
 
   async remove(extent: Extent): Promise<void> {
-    const { order } = extent
+    const { ordinal } = extent
     await this.#table.write([lineOf(extent, false)]) // [only-complete-inventory]
     for (let after = ''; ; ) {
-      const page = await this.namesIn(order, { prefix: '', after, limit: NAMES_PER_WRITE })
+      const page = await this.namesIn(ordinal, { prefix: '', after, limit: NAMES_PER_WRITE })
       const names = page.map(([name]) => name)
-      if (names.length === 0) return this.#table.write([[`s${order}`], [`a${order}`]])
+      if (names.length === 0) return this.#table.write([[`s${ordinal}`], [`a${ordinal}`]])
       const changes: Change[] = []
       for (const [actor, traces] of await this.find(names)) {
         await this.#throttle(NAME_RECORDS)
         changes.push(
           rowOf(
             actor,
-            traces.filter((trace) => trace.order !== order),
+            traces.filter((trace) => trace.ordinal !== ordinal),
           ),
-          [within('j', order) + actor],
+          [within('j', ordinal) + actor],
         )
         for (const trace of traces)
-          if (trace.order === order)
-            for (const at of timesOf(trace)) changes.push([within('t', order) + digits(at) + actor])
+          if (trace.ordinal === ordinal)
+            for (const at of timesOf(trace)) changes.push([within('t', ordinal) + digits(at) + actor])
       }
       await this.#table.write(changes)
       after = names.at(-1)!
@@ -201,15 +201,15 @@ export class ColdSegmentInventory {
   }
 }
 
-const lineOf = ({ journal, order, length }: Extent, isComplete: boolean): Change => [
-  `a${order}`,
-  encode({ journal, order, length, isComplete }),
+const lineOf = ({ journal, ordinal, length }: Extent, isComplete: boolean): Change => [
+  `a${ordinal}`,
+  encode({ journal, ordinal, length, isComplete }),
 ]
 
 function rowOf(actor: ActorKey, traces: readonly PlacedTrace[]): Change {
   const lines = traces.map(
     ({
-      order,
+      ordinal,
       incarnation,
       epoch,
       sequence,
@@ -221,7 +221,7 @@ function rowOf(actor: ActorKey, traces: readonly PlacedTrace[]): Change {
       isHalted = false,
       base = null,
     }): TraceLine => [
-      order,
+      ordinal,
       incarnation,
       epoch,
       sequence,
@@ -242,7 +242,7 @@ const tracesIn = (value: Uint8Array | undefined): readonly PlacedTrace[] =>
     ? []
     : (decode(value) as TraceLine[]).map(
         ([
-          order,
+          ordinal,
           incarnation,
           epoch,
           sequence,
@@ -254,7 +254,7 @@ const tracesIn = (value: Uint8Array | undefined): readonly PlacedTrace[] =>
           isHalted,
           base,
         ]) => ({
-          order,
+          ordinal,
           incarnation,
           epoch,
           sequence,

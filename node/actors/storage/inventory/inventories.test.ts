@@ -41,7 +41,7 @@ async function stage() {
     [['T', { layout: 'hashed', options: { class: { replicas: 1 }, labels: {} } }]],
   )
   const registry = { journals, shards, peers: new Map([['a', { store: 's' }]]) }
-  const background = { spend: vi.fn<Background['spend']>(), backlog: { indexing: 0 } }
+  const background = { spend: vi.fn<Background['spend']>(), backlog: { inventory: 0 } }
   const mesh = {
     registry,
     self: 'a',
@@ -52,20 +52,20 @@ async function stage() {
     stamps: { witness: () => {} },
   } as unknown as MeshHandle
   const coldSegment = (extent: Extent): Extent => {
-    const { journal, order, length } = extent
+    const { journal, ordinal, length } = extent
     journals.set(journal, {
       key: journal,
-      order,
+      ordinal,
       status: { kind: 'closed', length },
       replicas: [],
       coldSegment: { wanted: [], whole: ['s'] },
     })
     return extent
   }
-  const write = async (order: number, ...blocks: Parameters<typeof blockOf>[0][]): Promise<Extent> => {
+  const write = async (ordinal: number, ...blocks: Parameters<typeof blockOf>[0][]): Promise<Extent> => {
     const journal = await store.createLog()
     for (const block of blocks) await store.append(journal, blockOf(block))
-    return { journal, order, length: blocks.length }
+    return { journal, ordinal, length: blocks.length }
   }
   /** Without an argument, the peer starts anew. */
   const follow = async (
@@ -146,7 +146,7 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7])(
     const next = await follow()
     const found = await next.find(extent, Object.keys(CROWD).map(key))
     expect(found!.rows.filter(([, traces]) => traces.length !== 1)).toMatchObject([
-      ['T/7', [{ order: 1 }, { order: 2 }]],
+      ['T/7', [{ ordinal: 1 }, { ordinal: 2 }]],
     ])
     journals.delete(extent.journal)
     await follow(next)
@@ -194,7 +194,7 @@ test('[awaited-inventory-does-not-rest]: a lookup is answered although the backg
     inventories.find(extents[1]!, [key('b')]),
     follow(inventories).then(() => undefined),
   ])
-  expect(found?.rows).toMatchObject([['T/b', [{ order: 2 }]]])
+  expect(found?.rows).toMatchObject([['T/b', [{ ordinal: 2 }]]])
 })
 
 test('[awaited-inventory-does-not-rest]: so are the due times of a recent journal, and the summary for another peer', async () => {

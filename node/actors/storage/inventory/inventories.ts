@@ -150,7 +150,7 @@ export class Inventories {
   readonly #throttle: Throttle = (records, bytes) => {
     const { mesh, pause } = this.#init
     if (this.#awaited === 0 && (this.#writing?.size ?? 0) < MANY_NAMES) {
-      const turn = mesh.background.spend('indexing', records, bytes)
+      const turn = mesh.background.spend('inventory', records, bytes)
       return turn && this.#hurry.unless(turn)
     }
     this.#recordsInSlice += records
@@ -197,7 +197,7 @@ export class Inventories {
   #findAll(extent: Extent, actors: readonly ActorKey[]): Promise<Rows | undefined> {
     return this.#answer(
       extent,
-      (disk, orders) => disk.find(actors).then((rows) => ({ orders, rows })),
+      (disk, ordinals) => disk.find(actors).then((rows) => ({ ordinals, rows })),
       (inventory) => rowsOf(inventory, extent, actors),
       actors,
     )
@@ -208,11 +208,11 @@ export class Inventories {
     const extent = { ...asked, length: asked.length || (await this.#init.store.length(asked.journal)) }
     // A retired journal would look empty.
     const { registry } = this.#init.mesh
-    if (registry && asked.order < registry.nextOrder && !registry.journals.has(asked.journal))
+    if (registry && asked.ordinal < registry.nextOrdinal && !registry.journals.has(asked.journal))
       return undefined
     return this.#answer(
       extent,
-      (disk, orders) => disk.range(range).then((rows) => ({ orders, rows })),
+      (disk, ordinals) => disk.range(range).then((rows) => ({ ordinals, rows })),
       (inventory) => rowsOf(inventory, extent, namesOf(inventory, range)),
     )
   }
@@ -221,7 +221,7 @@ export class Inventories {
   names(extent: Extent, range: NameRange): Promise<readonly NameContents[] | undefined> {
     return this.#answer(
       extent,
-      (disk) => disk.namesIn(extent.order, range),
+      (disk) => disk.namesIn(extent.ordinal, range),
       (inventory) =>
         namesOf(inventory, range).map((actor) => [actor, inventory.contents(actor, extent.length)] as const),
     )
@@ -229,12 +229,12 @@ export class Inventories {
 
   /** The first names of a span with any record in that very journal, each with the blocks of its records. */
   places(extent: Extent, page: NamePage): Promise<readonly NameBlocks[] | undefined> {
-    const { order, length } = extent
+    const { ordinal, length } = extent
     return this.#answer(
       extent,
       // Blocks beyond the segment's length do not count [read-only-committed].
       async (disk) =>
-        (await disk.places(order, page)).map(
+        (await disk.places(ordinal, page)).map(
           ([actor, blocks]) => [actor, blocks.filter((at) => at < length)] as const,
         ),
       (inventory) => {
@@ -251,7 +251,7 @@ export class Inventories {
     if (!this.#onDisk.has(extent.journal) && this.#coldExtent(extent.journal)) await this.#add(extent.journal)
     return this.#answer(
       extent,
-      (disk) => disk.summary(extent.order),
+      (disk) => disk.summary(extent.ordinal),
       (inventory) => {
         const summary = this.#summaryOf(inventory, extent.length)
         return isUrgent ? this.#awaiting(summary) : summary
@@ -263,7 +263,7 @@ export class Inventories {
   due(extent: Extent, after: Due, limit: number): Promise<readonly Due[] | undefined> {
     return this.#answer(
       extent,
-      (disk) => disk.due(extent.order, after, limit),
+      (disk) => disk.due(extent.ordinal, after, limit),
       async (inventory) => {
         const { length } = extent
         if (this.#dueLists.get(inventory)?.length !== length)
@@ -318,7 +318,7 @@ export class Inventories {
   ): Promise<Answer | undefined> {
     for (let before = this.#onDisk; before.has(journal); before = this.#onDisk) {
       if (this.#ordinals?.of !== before)
-        this.#ordinals = { of: before, all: Array.from(before.values(), ({ order }) => order) }
+        this.#ordinals = { of: before, all: Array.from(before.values(), ({ ordinal }) => ordinal) }
       const answer = read(this.#disk, this.#ordinals.all)
       await answer.catch(() => {}) // it may fail only because its rows were removed meanwhile
       if (before === this.#onDisk) return this.#guarded(answer)
@@ -342,11 +342,11 @@ export class Inventories {
     if ((await this.#init.store.length(journal)) < extent.length) return false
     const { registry, background } = this.#init.mesh
     const bytes = registry?.journals.get(journal)?.coldSegment?.bytes ?? 0
-    background.backlog.indexing += bytes
+    background.backlog.inventory += bytes
     try {
       await this.#inTurn(() => this.#write(extent))
     } finally {
-      background.backlog.indexing -= bytes
+      background.backlog.inventory -= bytes
     }
     return this.#onDisk.has(journal)
   }
@@ -386,7 +386,9 @@ export class Inventories {
       return await work
     } catch (cause) {
       if (!this.#stopped) this.#discard(cause)
-      throw new InventoryFailed('its index of sleeping actors has failed, and is being made again', { cause })
+      throw new InventoryFailed('its inventory of sleeping actors has failed, and is being made again', {
+        cause,
+      })
     }
   }
 
@@ -416,7 +418,7 @@ export class Inventories {
     const { mesh } = this.#init
     const entry = mesh.registry?.journals.get(journal)
     if (entry?.coldSegment === undefined || entry.status.kind === 'open') return undefined
-    return { journal, order: entry.order, length: entry.status.length }
+    return { journal, ordinal: entry.ordinal, length: entry.status.length }
   }
 
   async #summaryOf(inventory: JournalInventory, length: number): Promise<Summary> {
@@ -437,12 +439,12 @@ export class Inventories {
 
 const compareDue = (a: Due, b: Due): number => a[0] - b[0] || compareIds(a[1], b[1])
 
-function rowsOf(inventory: JournalInventory, { order, length }: Extent, actors: readonly ActorKey[]): Rows {
+function rowsOf(inventory: JournalInventory, { ordinal, length }: Extent, actors: readonly ActorKey[]): Rows {
   const rowOf = (actor: ActorKey): NameRow => [
     actor,
-    inventory.traces(actor, length).map((trace) => ({ ...trace, order })),
+    inventory.traces(actor, length).map((trace) => ({ ...trace, ordinal })),
   ]
-  return { orders: [order], rows: actors.map(rowOf) }
+  return { ordinals: [ordinal], rows: actors.map(rowOf) }
 }
 
 function namesOf({ names }: JournalInventory, range: NameRange): readonly ActorKey[] {

@@ -5,11 +5,11 @@ import { tryRead } from '../../../../checkpoint/shapes.ts'
 import { BLOCKS, DUE, LENGTH, NAMES, PLACES, RANGE, SUMMARY, TRACES } from './journal-requests.ts'
 
 const actor = 'A/x'
-const extent = { journal: 'j', order: 1, length: 3 }
+const extent = { journal: 'j', ordinal: 1, length: 3 }
 const upTo = { incarnation: 1, epoch: 1, sequence: 2 }
 const range = { ...extent, prefix: 'A/', after: '', limit: 5 }
-const trace = { ...upTo, order: 1, blocks: [0, 2], absence: 'deleted' }
-const rowsOf = (...traces: unknown[]) => ({ orders: [1], rows: [[actor, traces]] })
+const trace = { ...upTo, ordinal: 1, blocks: [0, 2], absence: 'deleted' }
+const rowsOf = (...traces: unknown[]) => ({ ordinals: [1], rows: [[actor, traces]] })
 const page = { ...extent, from: 'A/', to: 'B/', limit: 5 }
 
 /** Each reader, with a right value and wrong ones. */
@@ -23,7 +23,7 @@ const readers: readonly (readonly [(value: unknown) => unknown, unknown, ...unkn
   [SUMMARY.answer, [['A shard 1', [[1, 2, 0]]]], [['A shard 1', [[1]]]]],
   [DUE.body, { ...extent, after: [0, ''], limit: 5 }, { ...extent, after: [0.5, ''], limit: 5 }],
   [DUE.answer, [[7, actor]], [[actor, 7]]],
-  [BLOCKS.body, { journal: 'j', indexes: [0, 2] }, { journal: 'j', indexes: [-1] }],
+  [BLOCKS.body, { journal: 'j', blockNumbers: [0, 2] }, { journal: 'j', blockNumbers: [-1] }],
   [BLOCKS.answer, [new Uint8Array(1)], ['proof']],
   [LENGTH.body, 'j', 7],
   [LENGTH.answer, 3, -1],

@@ -28,7 +28,7 @@ import type {
 
 /** The traces of some names in the journals with these ordinals. Traces in others do not count. */
 export interface Rows {
-  readonly orders: readonly number[]
+  readonly ordinals: readonly number[]
   readonly rows: readonly NameRow[]
 }
 
@@ -36,9 +36,9 @@ const name = text()
 const journal = text<LogKey>()
 const blockNumbers = list(count)
 const actor = text<ActorKey>()
-const extent = { journal, order: count, length: count }
+const extent = { journal, ordinal: count, length: count }
 const trace = object<PlacedTrace>({
-  order: count,
+  ordinal: count,
   incarnation: count,
   epoch: count,
   sequence: count,
@@ -50,7 +50,7 @@ const trace = object<PlacedTrace>({
   endedAt: optional(count),
   base: optional(base),
 })
-const rows = object<Rows>({ orders: list(count), rows: list(tuple<NameRow>(actor, list(trace))) })
+const rows = object<Rows>({ ordinals: list(count), rows: list(tuple<NameRow>(actor, list(trace))) })
 const inRange = object<Extent & NameRange>({ ...extent, prefix: name, after: name, limit: count })
 const due = tuple<Due>(count, actor)
 
@@ -86,7 +86,7 @@ export const DUE = requestType(
 /** Proofs of these blocks, in their order: as many as fit, but at least one. */
 export const BLOCKS = requestType(
   'blocks',
-  object<{ journal: LogKey; indexes: readonly number[] }>({ journal, indexes: blockNumbers }),
+  object<{ journal: LogKey; blockNumbers: readonly number[] }>({ journal, blockNumbers }),
   list(bytes),
 )
 

@@ -56,7 +56,7 @@ const OBJECT = requestType(
 /** One host's copy of a retained journal. */
 export interface RetainedCopy {
   readonly host: PeerId
-  readonly order: number
+  readonly ordinal: number
   readonly log: StoredLog
 }
 
@@ -81,7 +81,7 @@ export class PastLogs {
     mesh.answer(SCAN, (scan) => this.#scanHere(scan))
     mesh.answer(RETAINED, async ({ below, key }) => {
       await mesh.catchUp(CATCH_UP_MS).catch(() => {}) // The asker may know of a retirement that this peer has yet to learn.
-      return (await this.#journalsHere(key)).filter(({ order }) => order < below).slice(0, ANSWER_LOGS)
+      return (await this.#journalsHere(key)).filter(({ ordinal }) => ordinal < below).slice(0, ANSWER_LOGS)
     })
     mesh.answer(
       OBJECT,
@@ -146,7 +146,7 @@ export class PastLogs {
     const { self: host, retained } = this.#mesh
     return this.#journalsHere(key).then(
       (logs) => ({
-        copies: logs.map((log) => ({ host, order: log.order, log: retained.open(log) })),
+        copies: logs.map((log) => ({ host, ordinal: log.ordinal, log: retained.open(log) })),
         unreadable: [],
       }),
       (error) => ({ copies: [], unreadable: [`this peer ${reasonOf(error)}`] }),
@@ -165,9 +165,9 @@ export class PastLogs {
   async #journalsAt(host: PeerId, key: LogKey | null): Promise<readonly RetainedCopy[]> {
     const parts = new PartStore(new HostObjects(this.#mesh, host), '')
     const copies: RetainedCopy[] = []
-    for (let below = Number.MAX_SAFE_INTEGER; ; below = copies.at(-1)!.order) {
+    for (let below = Number.MAX_SAFE_INTEGER; ; below = copies.at(-1)!.ordinal) {
       const logs = await askHost(this.#mesh, host, RETAINED, { below, key })
-      for (const log of logs) copies.push({ host, order: log.order, log: new StoredLog(parts, log) })
+      for (const log of logs) copies.push({ host, ordinal: log.ordinal, log: new StoredLog(parts, log) })
       if (logs.length < ANSWER_LOGS) return copies
     }
   }
@@ -185,7 +185,7 @@ export class PastLogs {
       throw new StoreUnavailable('is still storing journals that were just retired')
     return (await mesh.retained.list())
       .filter((log) => log.class === 'journal' && (key === null || log.key === key))
-      .sort((a, b) => b.order - a.order)
+      .sort((a, b) => b.ordinal - a.ordinal)
   }
 
   #otherHosts(): readonly PeerId[] {

@@ -77,7 +77,7 @@ export interface RecordedState extends StoredState {
 
 interface LiveLines extends Lines {
   /** The ordinals of the journals that could be read. */
-  readonly orders: readonly number[]
+  readonly ordinals: readonly number[]
 }
 
 /** A busy mesh may change its journals all the time, and the reader needs an answer in the end. */
@@ -236,7 +236,7 @@ export class HistoryReader {
     search: HistorySearch,
   ): Promise<readonly Uint8Array[] | undefined> {
     const links: RecordLink[] = []
-    for (let next: Base | undefined = [line.copy.order, line.epoch, line.sequence]; next !== undefined; ) {
+    for (let next: Base | undefined = [line.copy.ordinal, line.epoch, line.sequence]; next !== undefined; ) {
       const [ordinal, epoch, sequence]: Base = next
       const record = { actor, incarnation, epoch, sequence }
       const link: RecordLink | undefined = await this.#linkIn(
@@ -260,7 +260,7 @@ export class HistoryReader {
     known: JournalCopy | undefined,
   ): Promise<RecordLink | undefined> {
     const live = () =>
-      this.#init.mesh.registry?.journals.values().find((journal) => journal.order === ordinal)
+      this.#init.mesh.registry?.journals.values().find((journal) => journal.ordinal === ordinal)
     const journal = live()
     if (journal === undefined) return search.linkIn(ordinal, record)
     try {
@@ -300,12 +300,12 @@ export class HistoryReader {
     limit: number,
   ): Promise<Lines & { readonly search: HistorySearch }> {
     for (let tries = 1; ; tries++) {
-      const { found, unreadable, orders } = await this.#readLive(entry, before, limit)
+      const { found, unreadable, ordinals } = await this.#readLive(entry, before, limit)
       const others = this.#journalsOf(entry).others
       const search = this.#search(entry)
       // The newest record is always live. One with a higher number was lost with its host.
       const below = before === NO_BOUND && found.length > 0 ? found[0]!.sequence + 1 : before
-      const past = await search.complete(found, orders, requestOf(entry, below, limit))
+      const past = await search.complete(found, ordinals, requestOf(entry, below, limit))
       const wasRetired = others.some(({ key }) => !this.#init.mesh.registry!.journals.has(key))
       if (!wasRetired || past.unreadable.length === 0 || tries === MOST_READS)
         return { found: past.found, unreadable: [...unreadable, ...past.unreadable], search }
@@ -360,13 +360,13 @@ export class HistoryReader {
     isLoose: boolean,
   ): Promise<LiveLines> {
     const unreadable: string[] = []
-    const orders: number[] = []
+    const ordinals: number[] = []
     const found = await Promise.all(
       journals.map(async (journal): Promise<readonly Found[]> => {
         try {
           const length = await (isLoose ? this.#looseLengthOf(journal, unreadable) : this.#lengthOf(journal))
           const lines = await linesIn(this.#copyOf(journal, length), request)
-          orders.push(journal.order)
+          ordinals.push(journal.ordinal)
           return lines
         } catch (error) {
           const { cause } = Object(error)
@@ -376,11 +376,11 @@ export class HistoryReader {
         }
       }),
     )
-    return { found: pageOf(found.flat(), request.limit), unreadable, orders }
+    return { found: pageOf(found.flat(), request.limit), unreadable, ordinals }
   }
 
-  #copyOf({ key: journal, order }: JournalEntry, length: number): JournalCopy {
-    return this.#init.copies.live({ journal, order, length })
+  #copyOf({ key: journal, ordinal }: JournalEntry, length: number): JournalCopy {
+    return this.#init.copies.live({ journal, ordinal, length })
   }
 
   /** Resolves when the journal is no longer open, so that it can be read again, or when that takes too long. */

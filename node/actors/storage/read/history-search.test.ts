@@ -34,9 +34,9 @@ async function stage(names: string, init: NodeInit = {}) {
   const mesh = runtimeMesh()
   const objects = new MemoryObjects()
   const parts = new PartStore(objects, '')
-  const archived: { order: number; entry: StoredLog['entry'] }[] = []
+  const archived: { ordinal: number; entry: StoredLog['entry'] }[] = []
   const archivedJournals = vi.fn<ArchivedJournals>(async () =>
-    archived.map(({ order, entry }) => ({ order, log: new StoredLog(parts, entry) })),
+    archived.map(({ ordinal, entry }) => ({ ordinal, log: new StoredLog(parts, entry) })),
   )
   for (const name of names) await mesh.add(name, [Account], { archivedJournals, ...init })
   const runtime = (at = [...mesh.nodes.keys()][0] as string) => mesh.node(at).runtime
@@ -69,10 +69,10 @@ async function stage(names: string, init: NodeInit = {}) {
     /** Copies the open journal of the actor's host into the archive. */
     async archive(): Promise<StoredLog> {
       const host = mesh.hostOf('Account/x')
-      const { key, order } = mesh.journalsOf(host)[0]!
+      const { key, ordinal } = mesh.journalsOf(host)[0]!
       const upload = new LogUpload(parts, emptyLog(key), true)
       await upload.add(await mesh.await(mesh.peers.get(peerId(host))!.store.read(key, 0, 2 ** 20)))
-      archived.push({ order, entry: await upload.finish() })
+      archived.push({ ordinal, entry: await upload.finish() })
       return new StoredLog(parts, archived.at(-1)!.entry)
     },
     dropRetained: () =>
@@ -247,9 +247,9 @@ test('a live journal answers as its stored copy does', async () => {
   await mesh.await(Promise.all(Array.from({ length: 600 }, (_, n) => runtime().ref(Account, `${n}`).pay(1))))
   for (const cents of [1, 2, 3]) await pay(cents)
   const stored = await archive()
-  const { key: journal, order } = mesh.journalsOf('a')[0]!
+  const { key: journal, ordinal } = mesh.journalsOf('a')[0]!
   const { length, stamp } = stored.entry
-  const live = runtime().journalCopies.live({ journal, order, length })
+  const live = runtime().journalCopies.live({ journal, ordinal, length })
   const answersOf = async (copy: Pick<StoredLog, 'names' | 'lengthAt'>) => {
     const names: NameBlocks[] = []
     for await (const page of copy.names({ from: 'Account/1', to: 'Account/y' })) names.push(...page)

@@ -55,7 +55,7 @@ function gapsIn(page: readonly Found[], { before, limit }: HistoryRequest): read
   let [lowest, above]: [number, Found?] = [before]
   for (const line of page) {
     if (line.sequence < lowest - 1)
-      gaps.push(above?.epoch === line.epoch ? [line.copy.order, above.copy.order] : ANYWHERE)
+      gaps.push(above?.epoch === line.epoch ? [line.copy.ordinal, above.copy.ordinal] : ANYWHERE)
     lowest = Math.min(line.sequence, ...line.folded.map(([sequence]) => sequence))
     above = line
   }
@@ -82,16 +82,16 @@ export class HistorySearch {
     const lengths = new Map(skipped.map((ordinal) => [ordinal, Number.POSITIVE_INFINITY]))
     const failures: (readonly [JournalCopy, string])[] = []
     const unreadable: string[] = []
-    const isWanted = ({ order, length }: JournalCopy): boolean =>
-      length > (lengths.get(order) ?? 0) &&
-      gapsIn(found, request).some(([least, most]) => least <= order && order <= most)
+    const isWanted = ({ ordinal, length }: JournalCopy): boolean =>
+      length > (lengths.get(ordinal) ?? 0) &&
+      gapsIn(found, request).some(([least, most]) => least <= ordinal && ordinal <= most)
     const read = async (copies: readonly JournalCopy[]): Promise<void> => {
       for (const copy of copies.toSorted((a, b) => b.length - a.length))
         try {
           if (!isWanted(copy)) return
           const lines = await this.#from(copy, () => linesIn(copy, request))
           found = pageOf([...found, ...lines], request.limit)
-          lengths.set(copy.order, copy.length)
+          lengths.set(copy.ordinal, copy.length)
         } catch (error) {
           failures.push([copy, reasonOf(error)])
         }
@@ -102,7 +102,7 @@ export class HistorySearch {
       if (isComplete()) break
       const listed = await source()
       unreadable.push(...listed.unreadable)
-      const journals = [...Map.groupBy(listed.copies, ({ order }) => order)].sort(([a], [b]) => b - a)
+      const journals = [...Map.groupBy(listed.copies, ({ ordinal }) => ordinal)].sort(([a], [b]) => b - a)
       for (let some = 1; journals.length > 0 && !isComplete(); some = Math.min(2 * some, MOST_AT_ONCE))
         await Promise.all(journals.splice(0, some).map(([, copies]) => read(copies)))
     }
@@ -116,7 +116,7 @@ export class HistorySearch {
     for (const source of this.#sources) {
       const { copies, unreadable } = await source()
       reasons.push(...unreadable)
-      for (const copy of copies.filter((each) => each.order === ordinal))
+      for (const copy of copies.filter((each) => each.ordinal === ordinal))
         try {
           const link = await this.#from(copy, () => linkUpTo(copy, record))
           if (link !== undefined) return link

@@ -19,7 +19,7 @@ const ARCHIVE_MS = 5000
 /** The committed blocks of a journal, or the first of them. The methods are those of a {@link StoredLog}. */
 export interface JournalCopy extends Pick<StoredLog, 'names' | 'read' | 'lengthAt'> {
   /** The journal's ordinal. */
-  readonly order: number
+  readonly ordinal: number
   readonly length: number
   /** Copies with the same source are away together. */
   readonly source: string
@@ -36,7 +36,7 @@ export interface Copies {
 export type CopySource = () => Promise<Copies>
 
 /** May reject with StoreUnavailable. */
-export type ArchivedJournals = () => Promise<readonly { readonly order: number; readonly log: StoredLog }[]>
+export type ArchivedJournals = () => Promise<readonly { readonly ordinal: number; readonly log: StoredLog }[]>
 
 interface JournalCopiesInit {
   readonly reader: JournalReader
@@ -55,9 +55,9 @@ export class JournalCopies {
   /** A journal of the registry, up to a length that is committed [read-only-committed]. Its methods reject with SegmentUnreachable. */
   live(extent: Extent): JournalCopy {
     const { reader } = this.#init
-    const { journal, order, length } = extent
+    const { journal, ordinal, length } = extent
     return {
-      order,
+      ordinal,
       length,
       source: 'replicas',
       async *names({ from, to }) {
@@ -113,7 +113,7 @@ export class JournalCopies {
     try {
       const journals = await inTime(archivedJournals())
       return {
-        copies: journals.map(({ order, log }) => copyOf(order, log, 'archive', inTime)),
+        copies: journals.map(({ ordinal, log }) => copyOf(ordinal, log, 'archive', inTime)),
         unreadable: [],
       }
     } catch (error) {
@@ -123,18 +123,18 @@ export class JournalCopies {
 }
 
 const retainedCopies = ({ copies, unreadable }: RetainedJournals): Copies => ({
-  copies: copies.map(({ order, log, host }) => copyOf(order, log, host)),
+  copies: copies.map(({ ordinal, log, host }) => copyOf(ordinal, log, host)),
   unreadable,
 })
 
 function copyOf(
-  order: number,
+  ordinal: number,
   log: StoredLog,
   source: string,
   inTime = <Result>(work: Promise<Result>) => work,
 ): JournalCopy {
   return {
-    order,
+    ordinal,
     length: log.entry.length,
     source,
     async *names(span: NameSpan) {

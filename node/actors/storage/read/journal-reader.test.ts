@@ -70,7 +70,7 @@ test('[read-only-committed] readBeyondL: blocks beyond the final length of a jou
   }
   const reader = readerOf(store, {})
   const first = await store.read(journal, 0, 1)
-  expect(await stateIn(reader, { journal, length: 1, epoch: 1, order: 1 }, life)).toEqual(first)
+  expect(await stateIn(reader, { journal, length: 1, epoch: 1, ordinal: 1 }, life)).toEqual(first)
 })
 
 test('replicas without a working link are asked last, because a request to them could wait in vain', async () => {
@@ -131,7 +131,7 @@ async function readerBeside(blocks: readonly Uint8Array[]) {
   const side = { store: replica, inventories: inventoriesOf(replica), acknowledged: () => undefined }
   serveRestores(mesh as MeshHandle, side)
   const read = (name: string, length: number) =>
-    stateIn(reader, { journal, length, epoch: 1, order: 1 }, lifeOf(name))
+    stateIn(reader, { journal, length, epoch: 1, ordinal: 1 }, lifeOf(name))
   return { read, asked }
 }
 
@@ -202,7 +202,7 @@ test('a block of this store is read once for all actors that are restored from i
   const names = Array.from({ length: 50 }, (_, n) => `${n}`)
   await store.append(journal, blockOf(...names))
   const reader = readerOf(store, {})
-  const segment = { journal, length: 1, epoch: 1, order: 1 }
+  const segment = { journal, length: 1, epoch: 1, ordinal: 1 }
   const blocks = await Promise.all(names.map((name) => stateIn(reader, segment, lifeOf(name))))
   // Its header is decoded once for each object.
   expect(new Set(blocks.flat()).size).toBe(1)

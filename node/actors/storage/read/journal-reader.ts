@@ -61,7 +61,7 @@ const atOnce = async (): Promise<void> => {}
 
 /** The traces of one name in the journals with these ordinals. */
 export interface Traced {
-  readonly orders: ReadonlySet<number>
+  readonly ordinals: ReadonlySet<number>
   readonly traces: readonly PlacedTrace[]
 }
 
@@ -71,7 +71,7 @@ const setOf = (ordinals: readonly number[]): ReadonlySet<number> =>
   sets.get(ordinals) ?? sets.set(ordinals, new Set(ordinals)).get(ordinals)!
 
 /** Without the other fields of a segment, which would travel with each request. */
-const extentOf = ({ journal, order, length }: Extent): Extent => ({ journal, order, length })
+const extentOf = ({ journal, ordinal, length }: Extent): Extent => ({ journal, ordinal, length })
 
 export class JournalReader {
   readonly records: RecordCache
@@ -181,8 +181,8 @@ export class JournalReader {
         ? this.#inventories.find(extent, actors)
         : this.ask(peer, TRACES, { ...extentOf(extent), actors }))
       if (found === undefined) return new Map(actors.map((each) => [each, undefined]))
-      const orders = setOf(found.orders)
-      return new Map(found.rows.map(([name, traces]) => [name, { orders, traces }]))
+      const ordinals = setOf(found.ordinals)
+      return new Map(found.rows.map(([name, traces]) => [name, { ordinals, traces }]))
     }
     // In memory, a name near the end of the journal need not wait for one that is not in it.
     if (isOwn && !this.#inventories.isOnDisk(extent.journal)) return (await ask([actor])).get(actor)
@@ -198,10 +198,7 @@ export class JournalReader {
     }
     const blockNumbers = Array.from({ length: Math.min(to - from, MOST_SCATTERED) }, (_, n) => from + n)
     return this.fromCopy(journal, own, async (peer) => {
-      const found = await this.#store.verify(
-        journal,
-        await this.ask(peer, BLOCKS, { journal, indexes: blockNumbers }),
-      )
+      const found = await this.#store.verify(journal, await this.ask(peer, BLOCKS, { journal, blockNumbers }))
       if (found.some(({ blockNumber }, n) => blockNumber !== blockNumbers[n]))
         throw new Error('sent other blocks')
       return found.map(({ block }) => block)
@@ -352,7 +349,7 @@ export class JournalReader {
     blockNumbers: readonly number[],
   ): Promise<ReadonlyMap<number, Uint8Array>> {
     const lacks = (blockNumber: number): boolean => !this.#cache.has(journal, blockNumber)
-    const proofs = await this.ask(peer, BLOCKS, { journal, indexes: nextBlocks(blockNumbers, lacks) })
+    const proofs = await this.ask(peer, BLOCKS, { journal, blockNumbers: nextBlocks(blockNumbers, lacks) })
     const brought = new Map<number, Uint8Array>()
     for (const { blockNumber, block } of await this.#store.verify(journal, proofs))
       brought.set(blockNumber, this.#cache.set(journal, blockNumber, block))

@@ -40,7 +40,7 @@ export function serveRestores(
   mesh.answer(DUE, (asked) => held(asked, inventories.due(asked, asked.after, limited(asked).limit)))
   mesh.answer(PLACES, (asked) => held(asked, inventories.places(asked, limited(asked))))
   mesh.answer(LENGTH, (journal) => acknowledged(journal) ?? refuse('does not write it'))
-  mesh.answer(BLOCKS, async ({ journal, indexes: wanted }) => {
+  mesh.answer(BLOCKS, async ({ journal, blockNumbers: wanted }) => {
     const proofs: Uint8Array[] = []
     let bytes = 0
     for (const [from, to] of runsOf(wanted)) {

@@ -20,7 +20,7 @@ const listIn = ({ state }: { state: object }): readonly number[] => (state as { 
 
 interface Journal {
   readonly journal: LogKey
-  readonly order: number
+  readonly ordinal: number
   readonly epoch: number
   readonly blocks: Uint8Array[]
   /** Its acknowledged blocks. */
@@ -43,7 +43,7 @@ class Stage {
       records: new RecordCache(0),
       read: async (links: readonly Link[]) =>
         links.flatMap(({ journal, blocks }) => blocks.map((at) => this.journals.get(journal)!.blocks[at]!)),
-      traces: async ({ journal, order, length }: Segment) => {
+      traces: async ({ journal, ordinal, length }: Segment) => {
         const { blocks } = this.journals.get(journal)!
         const store = {
           length: () => length,
@@ -51,8 +51,8 @@ class Stage {
         }
         const inventory = new JournalInventory(journal, store as unknown as LogStore, () => undefined)
         await inventory.read(length, identity.actor)
-        const traces = inventory.traces(identity.actor, length).map((trace) => ({ ...trace, order }))
-        return { orders: new Set([order]), traces }
+        const traces = inventory.traces(identity.actor, length).map((trace) => ({ ...trace, ordinal }))
+        return { ordinals: new Set([ordinal]), traces }
       },
     },
   } as unknown as RestoringServices
@@ -99,8 +99,8 @@ class Stage {
   }
 
   roll(): void {
-    const { journal, order } = this.current
-    this.current = this.#open(order + 1)
+    const { journal, ordinal } = this.current
+    this.current = this.#open(ordinal + 1)
     this.log.rolled(journal)
   }
 
@@ -138,7 +138,7 @@ class Stage {
       if (each.underWay.splice(0).length > 0) each.length += choice % (each.blocks.length - each.length + 1)
     const restored = await this.restored()
     this.epoch++
-    this.current = this.#open(this.current.order + 1)
+    this.current = this.#open(this.current.ordinal + 1)
     this.log = this.#logOf(restored)
     this.#isCompacting = false
   }
@@ -150,10 +150,10 @@ class Stage {
     return { ...(await restore(this.services, identity.actor, written, undefined)), written }
   }
 
-  #open(order: number): Journal {
+  #open(ordinal: number): Journal {
     const journal = {
-      journal: logKey(`${order}`),
-      order,
+      journal: logKey(`${ordinal}`),
+      ordinal,
       epoch: this.epoch,
       blocks: [],
       length: 0,

@@ -38,7 +38,7 @@ export interface Newest extends Trace, Link {
 }
 
 export const newestFirst = (segments: readonly Segment[]): readonly Segment[] =>
-  segments.toSorted((a, b) => b.epoch - a.epoch || b.order - a.order)
+  segments.toSorted((a, b) => b.epoch - a.epoch || b.ordinal - a.ordinal)
 
 /** The journals that the owner of a shard is writing, as if they had ended. */
 export const openSegments = (
@@ -51,15 +51,15 @@ export const openSegments = (
       (journal) =>
         journal.boot === owner && journal.status.kind === 'open' && sameClass(journal.class, options.class),
     )
-    .map(({ key: journal, order }) => ({ journal, order, epoch, length: Number.POSITIVE_INFINITY }))
+    .map(({ key: journal, ordinal }) => ({ journal, ordinal, epoch, length: Number.POSITIVE_INFINITY }))
 
 /** A journal can also have records from earlier and later epochs in which its writer owned the shard. */
 export const traceIn = (
   traces: readonly PlacedTrace[],
-  { order, epoch, length }: Segment,
+  { ordinal, epoch, length }: Segment,
 ): Trace | undefined =>
   // Blocks beyond the segment's length do not count [read-only-committed].
-  traces.find((trace) => trace.order === order && trace.epoch >= epoch && trace.blocks.at(-1)! < length)
+  traces.find((trace) => trace.ordinal === ordinal && trace.epoch >= epoch && trace.blocks.at(-1)! < length)
 
 /** Returns undefined at once if the segment is known to have nothing of the name, as all but a few of thousands are. */
 type TracesIn = (segment: Segment) => Promise<readonly PlacedTrace[]> | undefined
@@ -69,15 +69,15 @@ function tracesOf(reader: JournalReader, actor: ActorKey): TracesIn {
   const answers: Traced[] = []
   const ask = async (segment: Segment): Promise<readonly PlacedTrace[]> => {
     const answer = await reader.traces(segment, actor)
-    if (answer.orders.size > 1) answers.push(answer)
+    if (answer.ordinals.size > 1) answers.push(answer)
     return answer.traces
   }
   return (segment) => {
-    const { order, length } = segment
+    const { ordinal, length } = segment
     if (length === 0) return undefined
-    for (const { orders, traces } of answers)
-      if (orders.has(order))
-        return traces.some((trace) => trace.order === order) ? Promise.resolve(traces) : undefined
+    for (const { ordinals, traces } of answers)
+      if (ordinals.has(ordinal))
+        return traces.some((trace) => trace.ordinal === ordinal) ? Promise.resolve(traces) : undefined
     return ask(segment)
   }
 }
@@ -127,12 +127,12 @@ async function linkBefore(
 ): Promise<Link | undefined> {
   const [ordinal, epoch, sequence] = next.base!
   const hasBase = (trace: PlacedTrace): boolean =>
-    trace.order === ordinal &&
+    trace.ordinal === ordinal &&
     trace.incarnation === next.incarnation &&
     trace.epoch === epoch &&
     (trace.base?.[2] ?? 0) < sequence &&
     sequence <= trace.sequence
-  for (const segment of segments.filter((each) => each.order === ordinal)) {
+  for (const segment of segments.filter((each) => each.ordinal === ordinal)) {
     const trace = (await tracesIn(segment))?.find(hasBase)
     if (trace === undefined || trace.blocks.at(-1)! >= segment.length) continue // [read-only-committed]
     const before = trace.base && (await linkBefore(trace, segments, tracesIn))

@@ -177,7 +177,7 @@ export class JournalWriter {
 
   /** Undefined if the journal is retired. */
   readonly ordinalOf = (journal: LogKey): number | undefined =>
-    this.#init.mesh.registry?.journals.get(journal)?.order
+    this.#init.mesh.registry?.journals.get(journal)?.ordinal
 
   /** Whether an accepted loss has taken some of the link's blocks. */
   readonly isLost = ({ journal, blocks }: Link): boolean => {
@@ -204,8 +204,8 @@ export class JournalWriter {
     return journals
       .recent()
       .every(
-        ({ boot, status, order, class: of }) =>
-          boot !== own?.boot || status.kind !== 'open' || order >= own.order || !sameClass(of, own.class),
+        ({ boot, status, ordinal, class: of }) =>
+          boot !== own?.boot || status.kind !== 'open' || ordinal >= own.ordinal || !sameClass(of, own.class),
       )
   }
 

@@ -95,7 +95,7 @@ export const commands = [
   { kind: 'ended', senders: ['digest'] },
   { kind: 'surveyed', journal: log, dueFrom: 5, survey: 'plain', shards: [{ shard, epoch: 1, losses: 0 }] },
   {
-    kind: 'released',
+    kind: 'handedOver',
     boot,
     journal: log,
     length: 2,
@@ -113,7 +113,7 @@ export const commands = [
   { kind: 'move', shard: 'A/b', epoch: 2 },
   { kind: 'trying', boot, works: [{ actor: 'A/b', epoch: 2, method: 'm', args: '0f' }] },
   { kind: 'tried', boot, lostAt: 5, works: [{ actor: 'A/b', epoch: 2, method: '', args: '' }] },
-  { kind: 'released', boot, journal: log, length: 2, shards: [{ shard: 'A/b', epoch: 1, owner: null }] },
+  { kind: 'handedOver', boot, journal: log, length: 2, shards: [{ shard: 'A/b', epoch: 1, owner: null }] },
   { kind: 'noop' },
   { kind: 'useKey', keyId: 'c0ffee' },
   { kind: 'erasable', at: 1 },
@@ -158,7 +158,7 @@ export const commands = [
   { kind: 'acceptLoss', boot, refusal: null },
   { kind: 'steady', boot, shards: [{ shard: 'A/b', epoch: 1 }] },
   { kind: 'stopping', boot },
-  { kind: 'audit', orders: [{ action: 'delete', actor: 'A/b', by: peer }] },
+  { kind: 'audit', calls: [{ action: 'delete', actor: 'A/b', by: peer }] },
 ]
 export const samples = [
   {
@@ -166,7 +166,7 @@ export const samples = [
     log,
     store: 's',
     class: 'registry',
-    order: 1,
+    ordinal: 1,
     from: 0,
     proofs: [bytes],
     length: 1,
@@ -176,7 +176,7 @@ export const samples = [
   { kind: 'ack', log, store: 's', length: 1 },
   { kind: 'logSealed', log, store: 's' },
   { kind: 'unknown', log, store: 's' },
-  { kind: 'seal', log, store: 's', order: 2, ballot, registry: true, force: 'none' },
+  { kind: 'seal', log, store: 's', ordinal: 2, ballot, registry: true, force: 'none' },
   {
     kind: 'sealed',
     log,
@@ -238,12 +238,12 @@ export const samples = [
     rescuing: true,
     damaged: false,
     copies: [{ log, term: 2, length: 7 }],
-    journals: [{ log, order: 5, length: 9 }],
+    journals: [{ log, ordinal: 5, length: 9 }],
   },
   {
     kind: 'relay',
     to: peer,
-    message: { kind: 'seal', log, store: 's', order: 2, ballot, registry: false, force: 'none' },
+    message: { kind: 'seal', log, store: 's', ordinal: 2, ballot, registry: false, force: 'none' },
   },
   { kind: 'relayed', from: peer, boot, message: { kind: 'held', log, store: 's', length: 3 } },
   { kind: 'notRelayed', to: peer },
