@@ -371,7 +371,7 @@ export class UnsupportedPlatformError extends MeshError {
   }
 }
 
-/** The index is being built, or lacks an actor for which its function has failed. Its `status()` shows the progress. */
+/** The index is being built, or is new and its function fails for most actors. Its `status()` shows the progress. */
 export class IndexNotReadyError extends MeshError {
   override name = 'IndexNotReadyError'
   constructor(message: string) {

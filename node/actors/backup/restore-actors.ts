@@ -59,7 +59,7 @@ const STEP_BYTES = 300
 const AT_ONCE = 128
 /** After so many admin calls in a row without an answer, the others would only wait for their time-outs, too. */
 const MOST_UNANSWERED = 2 * AT_ONCE
-/** Each order of a swap names all actors of it. */
+/** Each admin call of a swap names all actors of it. */
 const MOST_PARTNERS = 1000
 const NAMES_TOLD = 100
 const EXAMPLES = { actors: 3, fields: 3, length: 70 }
