@@ -44,6 +44,7 @@ const LONG_MESHES = [
   'examples/{basket,chat,examples,tracker,tutorial,workflows}.test.ts',
   'node/actors/*/{backup,hostile-workers,index-files,isolation,type-names}.real.test.ts',
   'node/attach/*.test.ts',
+  'examples/starter.test.ts',
   'node/adapters/langgraph/saver.real.test.ts',
   'node/web/client/browser.test.ts',
   'node/net/trust/{roles,trust}.test.ts',

@@ -4,6 +4,7 @@ import type { CommandSpec } from './helpers/command.ts'
 
 const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<CommandSpec>>>>> = {
   'Run a peer': {
+    init: async () => (await import('./init.ts')).initCommand,
     node: async () => (await import('./node.ts')).nodeCommand,
     dev: async () => (await import('./dev.ts')).devCommand,
     leave: async () => (await import('./leave.ts')).leaveCommand,

@@ -1,6 +1,7 @@
 // `mesh create`: creates an actor before its first call.
 
 import { argument, type CommandSpec } from './helpers/command.ts'
+import { UsageError } from './helpers/errors.ts'
 import { parseActor, parseArgument } from './helpers/parse.ts'
 
 export const createCommand: CommandSpec = {
@@ -12,7 +13,13 @@ export const createCommand: CommandSpec = {
   mesh create Trainer/big '{"layers":12}'`,
   async run(run) {
     const { dataDir } = run.options()
-    const { type, name } = parseActor(argument(run, 0))
+    const actor = argument(run, 0)
+    // Other tools make a project with this word.
+    if (/^\.{0,2}\/|^[^/]*$/.test(actor))
+      throw new UsageError(
+        `"${actor}" is not an actor; write <type>/<name>. To make a new app, run "mesh init ${actor}"`,
+      )
+    const { type, name } = parseActor(actor)
     const words = Array.isArray(run.args[1]) ? (run.args[1] as readonly string[]) : []
     await run.services
       .control(dataDir)

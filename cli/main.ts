@@ -42,7 +42,9 @@ export async function main(argv: readonly string[]): Promise<void> {
   // The title replaces the arguments in the process list.
   if (argv.some((argument) => /^--invite(=|$)/.test(argument))) process.title = 'mesh node'
   if (argv[0] === 'dev') process.env['NODE_ENV'] ||= 'development'
-  loadEnvFiles('.', process.env['NODE_ENV'] ?? (argv[0] === 'node' ? 'production' : undefined))
+  // A new app must not inherit the settings of the folder from which it is made.
+  if (argv[0] !== 'init')
+    loadEnvFiles('.', process.env['NODE_ENV'] ?? (argv[0] === 'node' ? 'production' : undefined))
   process.exitCode = await run(argv, processIo(), realServices)
   // Normally nothing is open any more. If a closed node left something behind, the command must still end.
   setTimeout(() => exitNow(), EXIT_GRACE_MS).unref()

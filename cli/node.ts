@@ -180,6 +180,8 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
     })
     reportStart(run, options, node, Object.keys(app?.actors ?? {}), archive, log)
     if (gateway !== undefined) log.command.info(`the gateway is at ${gateway.url}`)
+    if (gateway !== undefined && page !== undefined)
+      log.command.info(`the page is at ${new URL(gateway.url).origin}`)
     if (options.invite !== undefined && process.platform !== 'win32')
       log.command.warn(
         '--invite shows the invite to other users of this machine. Use MESH_INVITE or --invite-file',

@@ -258,3 +258,14 @@ const caller = await two.createNode({ dataDir: './' + process.pid, invite: await
 const error = await caller.call('Counter', 'visits', 'missing', []).catch((error) => error)
 assert.deepEqual([error.code, error instanceof two.MeshError, error instanceof one.MeshError], ['UNKNOWN_METHOD', true, false])
 console.log('count ' + (await caller.actor(Foreign, 'visits').increment()))`
+
+/** Runs the dev server of the starter app, and adds a note. Its ID is the count. */
+export const ADD_NOTE = `import { spawn } from 'node:child_process'
+import { createInterface } from 'node:readline'
+const dev = spawn(process.argv[2], ['run', 'dev'], { cwd: 'my-app', stdio: ['pipe', 'pipe', 'inherit'] })
+for await (const line of createInterface({ input: dev.stdout })) {
+  const origin = /Local: +(\\S+)/.exec(line)?.[1]
+  if (origin === undefined) continue
+  const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '["hello"]' }
+  console.log('count', await (await fetch(origin + 'mesh/Board/ideas/add', request)).text())
+}`

@@ -1,18 +1,10 @@
 // Installs the package from its tarball without a registry, for tests and measurements of what users get.
 
 import { execFile } from 'node:child_process'
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
+import { tarballOf } from '../../cli/helpers/pack.ts'
 
 export const ROOT = join(import.meta.dirname, '../..')
 
@@ -32,18 +24,9 @@ const run = promisify(execFile)
 
 /** Packs a checkout as `actor-mesh.tgz` in `app`, and resolves with that path. Another checkout than this one must be built. */
 export async function pack(app: string, checkout = ROOT): Promise<string> {
-  const manifest = manifestOf(checkout)
-  // A copy without scripts, because `npm pack` would replace the dist/ that others are using.
-  const copy = join(app, 'packed')
-  for (const path of [...manifest.files, 'README.md', 'LICENSE'])
-    if (existsSync(join(checkout, path)) && !(checkout === ROOT && path === 'dist'))
-      cpSync(join(checkout, path), join(copy, path), { recursive: true })
-  writeFileSync(join(copy, 'package.json'), JSON.stringify({ ...manifest, scripts: {} }))
-  if (checkout === ROOT) await run(process.execPath, [join(ROOT, 'build/main.ts'), copy])
-  const { stdout } = await run('npm', ['pack', '--offline', '--silent'], { cwd: copy })
   const tarball = join(app, 'actor-mesh.tgz')
-  renameSync(join(copy, stdout.trim()), tarball)
-  rmSync(copy, { recursive: true })
+  mkdirSync(app, { recursive: true })
+  writeFileSync(tarball, await tarballOf(checkout, { builds: checkout === ROOT }))
   return tarball
 }
 

@@ -47,6 +47,16 @@ const managed = (name: string, tools: readonly string[], install: string, exec: 
   app: `${exec} node app.mjs`,
 })
 
+/** `runner` runs a command of the tarball without a project. */
+const starter = (name: string, tool: string, manager: string, runner: string): Setup => ({
+  name: `\`mesh init\`, ${name}`,
+  tools: [tool],
+  install: `${runner} mesh init my-app --no-start`,
+  files: { 'add.mjs': apps.ADD_NOTE },
+  steps: [`cd my-app && grep '^${manager} test' README.md && ${manager} test && ${manager} run build`],
+  app: `node add.mjs ${manager}`,
+})
+
 const typed = (version: string): Setup => ({
   name: `strict TypeScript ${version.split('.')[0]}`,
   tools: [`typescript@${version}`, '@types/node@22.18.0', '@opentelemetry/api@1.10.0'],
@@ -181,6 +191,19 @@ export const SETUPS: readonly Setup[] = [
     [YARN],
     'yarn config set globalFolder ../cache && yarn add ./actor-mesh.tgz',
     'yarn',
+  ),
+  starter('npm', 'npm@11.19.1', 'npm', 'npx --yes --cache "$PWD/../cache" --package ./actor-mesh.tgz'),
+  starter(
+    'pnpm',
+    PNPM,
+    'pnpm',
+    'XDG_CACHE_HOME="$PWD/../cache" XDG_DATA_HOME="$PWD/../store" pnpm dlx --package "$PWD/actor-mesh.tgz"',
+  ),
+  starter(
+    'Yarn 4',
+    YARN,
+    'yarn',
+    'YARN_GLOBAL_FOLDER="$PWD/../cache" yarn dlx --package "actor-mesh@$PWD/actor-mesh.tgz"',
   ),
   { name: 'ESM', files: { 'app.mjs': apps.ESM }, app: 'node app.mjs' },
   { name: 'CommonJS', files: { 'app.cjs': apps.COMMON_JS }, app: 'node app.cjs' },

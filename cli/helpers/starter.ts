@@ -1,0 +1,71 @@
+// The files of a new app: those of starter/, and what the user's tools need beside them.
+//
+// The app gets this very package as a tarball in vendor/. A version number would install whatever a stranger has published
+// under our name. A link to the clone or to the cache of npx would break on another machine.
+
+import { spawnSync } from 'node:child_process'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { PACKAGE_ROOT } from '../../node/entries.ts'
+import type { Io } from './io.ts'
+import { tarballOf } from './pack.ts'
+
+export const MANAGERS = ['npm', 'pnpm', 'yarn'] as const
+export type Manager = (typeof MANAGERS)[number]
+
+type Files = Readonly<Record<string, string | Buffer>>
+
+/** These make the app a project of its own, also inside another one. TypeScript and Vite need a real node_modules. */
+const FILES_FOR: Readonly<Record<Manager, Files>> = {
+  npm: {},
+  pnpm: { 'pnpm-workspace.yaml': "packages: ['.']\n" },
+  yarn: { 'yarn.lock': '', '.yarnrc.yml': 'nodeLinker: node-modules\n' },
+}
+
+const ROOT = fileURLToPath(PACKAGE_ROOT)
+const STARTER = join(ROOT, 'starter')
+
+const manifestIn = (folder: string) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+
+/** The contents by their paths. `bringsNode`: the app installs a Node.js for its scripts. */
+export async function starterFiles(name: string, manager: Manager, bringsNode: boolean): Promise<Files> {
+  const ours = manifestIn(ROOT)
+  const tarball = `vendor/${ours.name}-${ours.version}.tgz`
+  const template = manifestIn(STARTER)
+  const manifest = {
+    ...template,
+    name,
+    dependencies: { [ours.name]: `file:./${tarball}`, ...template.dependencies },
+    ...(bringsNode && {
+      devDependencies: { ...template.devDependencies, node: ours.devDependencies.node },
+      allowScripts: { node: true },
+    }),
+  }
+  const copied = readdirSync(STARTER, { withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    // npm leaves a .gitignore out of a package, so ours has no dot.
+    .map(({ name }) => [name === 'gitignore' ? '.gitignore' : name, readFileSync(join(STARTER, name))])
+  return {
+    ...Object.fromEntries(copied),
+    ...FILES_FOR[manager],
+    'README.md': readFileSync(join(STARTER, 'README.md'), 'utf8').replace(/(?<=^ *)npm\b/gm, manager),
+    'package.json': `${JSON.stringify(manifest, null, 2)}\n`,
+    [tarball]: await tarballOf(ROOT, { builds: existsSync(join(ROOT, 'build/main.ts')) }),
+  }
+}
+
+/** Whether the `node` of the user's shell can run the app. This process may have another, which npx has put before it. */
+export function hasRecentNode(env: Io['env']): boolean {
+  const key = Object.keys(env).find((name) => name.toUpperCase() === 'PATH') ?? 'PATH' // `Path` on Windows
+  const folders = (env[key] ?? '')
+    .split(delimiter)
+    .filter((folder) => !/node_modules[\\/]\.bin$/.test(folder))
+  const { status, stdout } = spawnSync('node --version', {
+    shell: true,
+    env: { ...env, [key]: folders.join(delimiter) },
+    encoding: 'utf8',
+  })
+  const oldest = manifestIn(ROOT).engines.node.replace('>=', 'v')
+  return status === 0 && stdout.localeCompare(oldest, 'en', { numeric: true }) >= 0
+}

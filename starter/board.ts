@@ -1,0 +1,33 @@
+import { Actor, PublicError } from 'actor-mesh'
+
+export interface Note {
+  id: number
+  text: string
+  likes: number
+}
+
+const MAX_NOTES = 60
+
+/** There is no code that saves: the mesh stores each change of `this.state` before the caller gets its answer. */
+export class Board extends Actor {
+  static readonly options = { readOnly: ['view'] } as const
+  override state = { notes: [] as Note[], lastId: 0 }
+
+  add(text: string) {
+    const id = ++this.state.lastId
+    this.state.notes.push({ id, text, likes: 0 })
+    if (this.state.notes.length > MAX_NOTES) this.state.notes.shift()
+    return id
+  }
+
+  like(id: number) {
+    const note = this.state.notes.find((each) => each.id === id)
+    if (!note) throw new PublicError('NO_NOTE', 'This note is no longer on the board.')
+    note.likes++
+  }
+
+  /** Pages watch this method. Change the title and save: they show it, and the notes stay. */
+  view() {
+    return { title: 'What shall we build?', notes: this.state.notes }
+  }
+}
