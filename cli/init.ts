@@ -8,6 +8,7 @@ import { createServer } from 'node:net'
 import { basename, dirname, join, resolve } from 'node:path'
 import { Option } from 'commander'
 import { listenAt, placeOf } from '../node/net/http/http-listening.ts'
+import { quote } from '../node/peer/shell-quote.ts'
 import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -83,7 +84,6 @@ async function init(run: Run, stop: AbortSignal): Promise<void> {
   }
 
   const inApp: SpawnOptions = { cwd: folder, env: envOfApp(io.env), stdio: [0, json ? 2 : 1, 2] }
-  const cd = `cd ${/^[\w./\\:-]+$/.test(folder) ? folder : `"${folder}"`}`
   let installed = false
   try {
     if (install) {
@@ -97,7 +97,11 @@ async function init(run: Run, stop: AbortSignal): Promise<void> {
       installed = true
     }
   } finally {
-    const commands = [cd, ...(installed ? [] : [`${manager} install`]), `${manager} run dev`]
+    const commands = [
+      `cd ${quote(folder)}`,
+      ...(installed ? [] : [`${manager} install`]),
+      `${manager} run dev`,
+    ]
     const lead =
       installed && start
         ? 'Starting the app. Ctrl-C stops it. To run it again'

@@ -4,6 +4,7 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Command } from 'commander'
 import { printable } from '../node/ops/observe/printable.ts'
+import { quote } from '../node/peer/shell-quote.ts'
 import { BackgroundTestnet, upInBackground } from '../testnet/background/client.ts'
 import type { BackgroundPeer, BackgroundStatus } from '../testnet/background/wire.ts'
 import { DEMO_ACTORS } from '../testnet/testnet.ts'
@@ -73,7 +74,10 @@ export const upCommand: CommandSpec = {
         }),
         teardown: (end) => void ends.push(end),
       })
-      run.print(status, () => `${textOf(status)}\nTry: mesh status --data-dir ${status.peers[0]?.dataDir}\n`)
+      run.print(
+        status,
+        () => `${textOf(status)}\nTry: mesh status --data-dir ${quote(status.peers[0]!.dataDir)}\n`,
+      )
     } catch (error) {
       throw withoutDump(error)
     } finally {
