@@ -5,6 +5,7 @@ import { isBytes, isError } from '../../../checkpoint/realms.ts'
 import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
+import { paidBy } from '../../../checkpoint/records/seed.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
@@ -35,7 +36,7 @@ import { goesToNextHolder, takeForwarded } from './forwarded.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { REFUSAL_PAUSE_MS } from './outage.ts'
 import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
-import { type CallScope, currentScope, refuseLateCall } from './scope.ts'
+import { type CallScope, currentPayer, currentScope, refuseLateCall } from './scope.ts'
 import type { Target } from './target.ts'
 import { encodeArguments } from './target.ts'
 import { Unanswered } from './unanswered.ts'
@@ -265,7 +266,10 @@ export class Client {
       ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
       ...(options.onCost && how === 'call' && { onCost: options.onCost }),
-      ...(options.payer !== undefined && !scope && { payer: payerId(this.#services.mesh, options.payer) }),
+      ...(scope === undefined &&
+        paidBy(
+          options.payer === undefined ? currentPayer()?.id : payerId(this.#services.mesh, options.payer),
+        )),
       ...(options.mustExist && { mustExist: true as const }),
       ...(options.durability && { durability: options.durability }),
       ...(key ? { key } : options.keyOwner !== undefined && { owner: ownerOf(options) }),

@@ -117,7 +117,7 @@ export interface OutgoingCallInit extends Outgoing {
   readonly dropsResult?: true
   readonly onCost?: (ms: number) => void
   /** For its seed, if the app makes it. */
-  readonly payer?: string
+  readonly payer?: string | undefined
   readonly ofStep?: true | undefined
   readonly isLastSend?: true
   readonly resumes?: CallFrame['resumes']

@@ -50,6 +50,32 @@ export const besideCalls = <T>(
   { strayed, origin }: Attribution = running.getStore() ?? {},
 ): T => runAs({ open: false, strayed, origin }, work)
 
+/** The context of {@link standAlone}. */
+class PaidWork {
+  readonly open = false
+  payer: Payer | undefined
+}
+
+/** Who pays for the calls and queries of the running code. */
+export function currentPayer(): Payer | undefined {
+  const work = running.getStore()
+  return work instanceof PaidWork ? work.payer : currentScope()?.payer
+}
+
+/**
+ * Makes the calls of `work` those of the app, even inside a method: they join no transaction, and are never taken for repeats.
+ * That suits the storage of a library, which knows neither. The method's user still pays for them [payer-follows-work].
+ */
+export async function standAlone<T>(work: () => Promise<T>, payer = currentPayer()): Promise<T> {
+  const paid = new PaidWork()
+  paid.payer = payer
+  try {
+    return await runAs(payer && paid, work)
+  } finally {
+    paid.payer = undefined // A timer or a socket may keep this context.
+  }
+}
+
 /** A call's view of its actor's state. */
 export interface CallState {
   /** The read set of a watched method. */

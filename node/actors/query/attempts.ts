@@ -9,7 +9,7 @@ import { about } from '../call/call-errors.ts'
 import { anySignal, unlessAborted } from '../call/cancellation.ts'
 import { PRICE_MS } from '../call/charges.ts'
 import { timeoutOf } from '../call/client.ts'
-import { currentScope } from '../call/scope.ts'
+import { currentPayer, currentScope } from '../call/scope.ts'
 import { type QueryParts, RETRY_MS } from './parts.ts'
 
 type Parts = Pick<QueryParts, 'clock' | 'turns'>
@@ -28,7 +28,7 @@ interface Read<Result> {
 
 /** The options of a read, with its costs also going to the payer of the running work. */
 export function charged(options: QueryOptions): QueryOptions {
-  const payer = currentScope()?.payer
+  const payer = currentPayer()
   if (payer === undefined) return options
   const onCost = (ms: number): void => {
     payer.charge(PRICE_MS.call + ms)
