@@ -93,14 +93,14 @@ export class LangGraphRecord extends Actor<RecordState> {
           key: [generation, record.kind, record.kind === 'task' ? checkpointName(generation, record) : name],
         },
     ),
-    /** The IDs of checkpoints sort by time. */
-    history: index(
-      ({ generation, record }: RecordState) =>
-        record?.kind === 'checkpoint' &&
-        [scopeOf(), scopeOf(generation), scopeOf(generation, record.namespace)].map((scope) => ({
-          key: [scope, record.id] as const,
-        })),
-    ),
+    /** The IDs of checkpoints sort by time. Each is in its three scopes, and under the name of its parent. */
+    history: index(({ generation, record }: RecordState) => {
+      if (record?.kind !== 'checkpoint') return undefined
+      const { id, namespace, parent = id } = record
+      const scopes = [scopeOf(), scopeOf(generation), scopeOf(generation, namespace)]
+      if (parent !== id) scopes.push(checkpointName(generation, { ...record, id: parent }))
+      return scopes.map((scope) => ({ key: [scope, id] as const }))
+    }),
   }
   override state: RecordState = { generation: '', record: null }
 

@@ -32,6 +32,11 @@ const PATTERN_BITS = 12
 const MIN_HASHES = 2
 const MAX_HASHES = 64
 const ENDS_A_LIST = /^[A-D]/
+// A task that sends a document to each of 2,000 others has 2,000 tails, which no transaction could store in one record.
+// So beyond this room, a value keeps only one hash in its record, unless it is hardly longer than that.
+const RECORD_ROOM_BYTES = 65_536
+const TINY_VALUE_BYTES = 256
+const HASH_LENGTH = 32
 
 const GEAR = Int32Array.from({ length: 256 }, (_, byte) =>
   createHash('sha256').update(Uint8Array.of(byte)).digest().readInt32BE(),
@@ -51,6 +56,7 @@ export const childrenOf = (chunk: Chunk): readonly string[] => (ArrayBuffer.isVi
 export class ChunkSet {
   /** What `split` has added is in an order in which each list follows its children. */
   readonly byHash = new Map<string, Chunk>()
+  #bytesInRecord = 0
 
   split(format: string, bytes: Uint8Array): StoredValue {
     const leaves: string[] = []
@@ -59,7 +65,16 @@ export class ChunkSet {
       leaves.push(this.#add(new Uint8Array(bytes.subarray(start, end))))
       start = end
     }
-    return { format, hashes: this.#fold(leaves), tail: new Uint8Array(bytes.subarray(start)) }
+    const [hashes, tail] = [this.#fold(leaves), new Uint8Array(bytes.subarray(start))]
+    const size = hashes.length * HASH_LENGTH + tail.length
+    this.#bytesInRecord += size
+    if (this.#bytesInRecord <= RECORD_ROOM_BYTES || size <= TINY_VALUE_BYTES) return { format, hashes, tail }
+    const last = this.#add(tail)
+    return {
+      format,
+      hashes: [hashes.length === 0 ? last : this.#add([...hashes, last])],
+      tail: new Uint8Array(),
+    }
   }
 
   join({ hashes, tail }: StoredValue): Uint8Array {

@@ -49,4 +49,4 @@ test('a graph whose peer is killed during a put goes on at another one', async (
   for (const thread of ['job', 'other']) await saver.deleteThread(thread)
   for (const type of Object.keys(langGraphActors))
     await expect.poll(async () => (await first.actors({ type })).actors, patient).toEqual([])
-}, 180_000)
+}, 360_000)

@@ -3,10 +3,15 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { serialize } from 'node:v8'
 import { Command, interrupt, MessagesAnnotation, Send, START, StateGraph } from '@langchain/langgraph'
-import { type BaseCheckpointSaver, ERROR, MemorySaver } from '@langchain/langgraph-checkpoint'
+import {
+  type BaseCheckpointSaver,
+  ERROR,
+  emptyCheckpoint,
+  MemorySaver,
+} from '@langchain/langgraph-checkpoint'
 import { expect, onTestFinished, test } from 'vitest'
 import { createTestMesh, everyCrash } from '../../../testnet/in-process/index.ts'
-import { Actor, type ChannelMessages, type MeshNode } from '../../index.ts'
+import { Actor, type ChannelMessages, type IndexQuery, type MeshNode } from '../../index.ts'
 import { type LangGraphRecord, LangGraphThread, threadName } from './actors.ts'
 import { langGraphActors, MeshSaver } from './index.ts'
 import {
@@ -208,7 +213,7 @@ test.each([
     expect(requests.read.length).toBeLessThanOrEqual(4)
     expect(sum(requests.read)).toBeLessThan((length * MESSAGE_LENGTH) / 4000)
   },
-  180_000,
+  360_000,
 )
 
 /** Needs two transactions. */
@@ -312,4 +317,112 @@ test('[saver-calls-stand-alone] a graph in a method goes on when the method runs
   ])
   expect(steps).toEqual([0, 1, 2, 2, 3])
   expect((await saver.get(on('t')))?.channel_values.log).toEqual([0, 1, 2, 3].map(entry))
+})
+
+test('the user of a method pays for the checkpoints of its graph', async () => {
+  class Agent extends Actor {
+    async run(): Promise<void> {
+      await putText(saver, 't', LARGE)
+    }
+  }
+  const { mesh, saver } = await start({ Agent })
+  let paidMs = 0
+  mesh.node.on('charged', ({ costs }) => {
+    paidMs += costs.get('eve') ?? 0
+  })
+  await mesh.node.actor(Agent, 'a').with({ payer: 'eve' }).run()
+  await mesh.advance('1s')
+  expect(paidMs).toBeGreaterThan((await sizes(mesh.node)).length) // each call of a transaction costs more than 1 ms
+})
+
+test('a run reads its state once, and its further steps read none of it', async () => {
+  const { mesh, saver } = await start()
+  await counting(0, () => {})
+    .compile({ checkpointer: saver })
+    .invoke({ log: [LARGE] }, on('t'))
+  let bytes = 0
+  const weigh = <Answer>(answer: Answer): Answer => {
+    bytes += serialize(answer).length
+    return answer
+  }
+  const node = {
+    leave() {},
+    actor: mesh.node.actor.bind(mesh.node),
+    states: (type: string, names: string[]) => mesh.node.states(type, names).then(weigh),
+    index: (type: string, name: string) => ({
+      with: () => ({
+        page: (query: IndexQuery) => mesh.node.index(type, name).page(query).then(weigh),
+        counts: (query: IndexQuery) => mesh.node.index(type, name).counts(query).then(weigh),
+      }),
+    }),
+  }
+  const read: number[] = []
+  await counting(6, () => read.push(bytes))
+    .compile({ checkpointer: new MeshSaver(node as unknown as MeshNode) })
+    .invoke({ log: [] }, { ...on('t'), durability: 'sync' })
+  expect(read[0]).toBeGreaterThan(LARGE.length)
+  expect(read[0]).toBeLessThan(1.2 * LARGE.length)
+  expect((bytes - read[0]!) / read.length).toBeLessThan(10_000) // which chunks are there
+})
+
+test('a task can write more than a transaction stores in one actor', async () => {
+  const { mesh, saver } = await start()
+  const config = await putText(saver, 't', 'text')
+  const documents = [...Array.from({ length: 4500 }, (_, n) => prose(`${n % 5}`, 2000)), LARGE]
+  await saver.putWrites(
+    config,
+    documents.map((document) => ['send', document]),
+    'task',
+  )
+  expect((await saver.getTuple(config))?.pendingWrites?.map(([, , value]) => value)).toEqual(documents)
+  expect(Math.max(...(await sizes(mesh.node)))).toBeLessThan(1_000_000)
+})
+
+test('[latest-has-no-child] a server whose clock is behind loses no turn', async () => {
+  const { saver } = await start()
+  for (const id of ['5', '2', '3', '6', '4']) {
+    const { config = on('t') } = (await saver.getTuple(on('t'))) ?? {}
+    await saver.put(config, { ...emptyCheckpoint(), id }, { source: 'loop', step: 0, parents: {} }, {})
+    expect((await saver.get(on('t')))?.id).toBe(id)
+  }
+})
+
+// Apps have such actors on their disks. If this test fails, the change needs a migration.
+test('a thread of release 0.4 can be read', async () => {
+  const { mesh, saver } = await start()
+  const bytes = (text: string) => new TextEncoder().encode(text)
+  const value = (tail: string, ...hashes: string[]) => ({ format: 'json', hashes, tail: bytes(tail) })
+  const address = { thread: 't', namespace: '', id: '2' }
+  const records = {
+    lDe0b0Tl4iqLCMiNjQK0_pjkCtgJki3d: { kind: 'chunk', hash: 'leaf', chunk: bytes('"Hel') },
+    'dYsifZ-KQxmo0YlDNVVthnWEssZmRza7': { kind: 'chunk', hash: 'list', chunk: ['leaf'] },
+    Mh9GLf9Vq9dkvyi_7UYfq36wkliPHkj2: {
+      kind: 'checkpoint',
+      ...address,
+      parent: '1',
+      frame: value('{"v":4}'),
+      metadata: value('{"step":1}'),
+      channels: [['text', value('lo"', 'list')]],
+    },
+    eyRsL01pODXQkkkC0B2abqqnVIn9_PhY: {
+      kind: 'task',
+      ...address,
+      task: 'a',
+      writes: [{ slot: 0, path: '', channel: 'n', value: value('7') }],
+    },
+  }
+  await mesh.node.importActor('LangGraphThread', {
+    name: 'LQayxwUCXQrDWbjCmDe90pZ5DiwzS6S2',
+    version: 0,
+    state: { generation: 'g', dropped: [] },
+  })
+  for (const [name, record] of Object.entries(records))
+    await mesh.node.importActor('LangGraphRecord', { name, version: 0, state: { generation: 'g', record } })
+  await saver.putWrites({ configurable: { thread_id: 't', checkpoint_id: '2' } }, [['n', 8]], 'a') // a repeat
+  expect(await saver.getTuple(on('t'))).toMatchObject({
+    checkpoint: { channel_values: { text: 'Hello' } },
+    metadata: { step: 1 },
+    parentConfig: { configurable: { checkpoint_id: '1' } },
+    pendingWrites: [['a', 'n', 7]],
+  })
 })

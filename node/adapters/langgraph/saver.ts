@@ -48,7 +48,8 @@ export class MeshSaver extends BaseCheckpointSaver {
   async getTuple(config: GraphConfig): Promise<CheckpointTuple | undefined> {
     const { thread, namespace = '', id } = searchOf(config)
     if (thread === undefined) return undefined
-    for await (const found of this.#threads.find({ thread, namespace, id }, 1)) return this.#tuple(found)
+    for await (const found of this.#threads.find({ thread, namespace, id }, 1))
+      return this.#tuple(id === undefined ? await this.#threads.lastDescendant(found) : found)
     return undefined
   }
 

@@ -8,8 +8,11 @@
 //   it, and whoever finds a list of chunks need not ask for those below it.
 // - [saver-calls-stand-alone] No call belongs to the method, step or transaction in which the graph runs. After a crash, a
 //   graph goes on with its next checkpoint, which the mesh must not take for a repeat of the first.
+// - [latest-has-no-child] A thread goes on from a checkpoint without a child. LangGraph makes IDs from the clock, so the highest
+//   one alone would lose the turns of a server whose clock is behind.
 
-import { AsyncLocalStorage } from 'node:async_hooks'
+import type { Payer } from '../../actors/call/charges.ts'
+import { currentPayer, standAlone } from '../../actors/call/scope.ts'
 import type { MeshNode } from '../../index.ts'
 import {
   type Address,
@@ -34,9 +37,6 @@ const RECORDS_PER_PAGE = 50
 /** As long as a call. By default, a query waits only five seconds for an index that is new. */
 const PATIENT = { timeoutMs: 30_000 }
 
-/** Runs a function in the asynchronous context in which the app was loaded ([saver-calls-stand-alone]). */
-const alone = AsyncLocalStorage.snapshot()
-
 export interface Found {
   readonly generation: string
   readonly record: CheckpointRecord
@@ -58,6 +58,7 @@ export const valuesOf = (record: CheckpointRecord | TaskRecord): StoredValue[] =
 interface Waiting {
   readonly record: CheckpointRecord | TaskRecord
   readonly chunks: ChunkSet
+  readonly payer: Payer | undefined
   readonly resolve: (stored: Promise<void>) => void
 }
 
@@ -75,14 +76,16 @@ export class GraphThreads {
     const isIdle = !this.#waiting.has(record.thread)
     const queue = this.#waiting.get(record.thread) ?? []
     this.#waiting.set(record.thread, queue)
-    const written = new Promise<void>((resolve) => queue.push({ record, chunks, resolve }))
+    const written = new Promise<void>((resolve) =>
+      queue.push({ record, chunks, payer: currentPayer(), resolve }),
+    )
     if (isIdle) void this.#drain(record.thread, queue)
     return written
   }
 
   async delete(thread: string): Promise<void> {
-    await alone(() => this.#thread(thread).drop())
-    for (let hasMore = true; hasMore; ) hasMore = await alone(() => this.#thread(thread).sweep())
+    await standAlone(() => this.#thread(thread).drop())
+    for (let hasMore = true; hasMore; ) hasMore = await standAlone(() => this.#thread(thread).sweep())
   }
 
   /** The newest come first. `wanted` is how many the caller expects to take. */
@@ -96,12 +99,23 @@ export class GraphThreads {
       reverse: true,
       limit: Math.min(wanted, RECORDS_PER_PAGE),
     }
-    const history = this.#node.index(LangGraphRecord, 'history').with(PATIENT)
     for await (const { generation, record } of paged((after) =>
-      history.page({ ...query, after, states: true }),
+      this.#history().page({ ...query, after, states: true }),
     ))
       if (record?.kind === 'checkpoint' && (namespace === undefined || record.namespace === namespace))
         yield { generation, record }
+  }
+
+  /** Goes from child to child, and at a fork to the newest ([latest-has-no-child]). */
+  async lastDescendant({ generation, record }: Found): Promise<Found> {
+    for (const seen = new Set<string>(); !seen.has(record.id); ) {
+      seen.add(record.id)
+      const query = { prefix: [checkpointName(generation, record)] as const, reverse: true, limit: 1 }
+      const { rows } = await standAlone(() => this.#history().page({ ...query, states: true }))
+      const child = rows[0]?.state.record
+      if (child?.kind === 'checkpoint') record = child
+    }
+    return { generation, record }
   }
 
   async tasks(generation: string, checkpoint: Address): Promise<TaskRecord[]> {
@@ -121,7 +135,7 @@ export class GraphThreads {
     const chunks = new ChunkSet()
     await descend(values, async (hashes) => {
       const names = hashes.map((hash) => chunkName(generation, hash))
-      const states = await alone(() => this.#node.states(LangGraphRecord, names))
+      const states = await standAlone(() => this.#node.states(LangGraphRecord, names))
       const found = states.flatMap((state) => (state?.record?.kind === 'chunk' ? [state.record] : []))
       for (const { hash, chunk } of found) chunks.byHash.set(hash, chunk)
       return found.flatMap(({ chunk }) => childrenOf(chunk))
@@ -132,7 +146,7 @@ export class GraphThreads {
   async #drain(thread: string, queue: Waiting[]): Promise<void> {
     while (queue.length > 0) {
       const group = queue.splice(0)
-      const stored = this.#store(thread, group)
+      const stored = standAlone(() => this.#store(thread, group), group[0]?.payer) // [saver-calls-stand-alone]
       for (const { resolve } of group) resolve(stored)
       await Promise.allSettled([stored])
     }
@@ -147,7 +161,7 @@ export class GraphThreads {
     const missing = await this.#missing(generation, records.flatMap(valuesOf), chunks)
     const inOrder: AnyRecord[] = [...missing, ...records] // [chunks-before-their-users]
     for (const batch of batchesOf(inOrder, RECORDS_PER_TRANSACTION)) {
-      generation = await alone(() => this.#thread(thread).write(batch, generation))
+      generation = await this.#thread(thread).write(batch, generation)
       if (generation === undefined) return this.#store(thread, group) // The thread was deleted meanwhile.
     }
   }
@@ -162,7 +176,7 @@ export class GraphThreads {
     const missing = new Set<string>()
     await descend(values, async (hashes) => {
       const prefixes = hashes.map((hash) => [generation, 'chunk', chunkName(generation, hash)] as const)
-      const { rows } = await alone(() => this.#parts().counts({ prefixes }))
+      const { rows } = await this.#parts().counts({ prefixes })
       const absent = hashes.filter((_, n) => !rows[n]?.count)
       for (const hash of absent) missing.add(hash)
       return absent.flatMap((hash) => childrenOf(chunks.get(hash)))
@@ -171,11 +185,15 @@ export class GraphThreads {
   }
 
   #generation(thread: string): Promise<string | undefined> {
-    return alone(() => this.#thread(thread).generation())
+    return standAlone(() => this.#thread(thread).generation())
   }
 
   #thread(thread: string) {
     return this.#node.actor(LangGraphThread, threadName(thread))
+  }
+
+  #history() {
+    return this.#node.index(LangGraphRecord, 'history').with(PATIENT)
   }
 
   #parts() {
@@ -204,7 +222,7 @@ interface Page {
 async function* paged(read: (after: string | undefined) => Promise<Page>): AsyncGenerator<RecordState> {
   let after: string | undefined
   do {
-    const { rows, next } = await alone(() => read(after))
+    const { rows, next } = await standAlone(() => read(after))
     for (const { state } of rows) yield state
     after = next
   } while (after !== undefined)
