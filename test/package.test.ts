@@ -15,6 +15,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { ENTRIES } from '../node/entries.ts'
+import { ADAPTERS } from './package/apps.ts'
 import { install, manifestOf, ROOT } from './package/install.ts'
 import { publicApi } from './public-api.ts'
 
@@ -171,6 +172,7 @@ test('the types of all exports are complete', async () => {
   // The types of Better Auth name a module of Bun.
   writeFileSync(join(app, 'bun.d.ts'), "declare module 'bun:sqlite' { export class Database {} }")
   lines.unshift('/// <reference path="./bun.d.ts" />')
+  lines.push(ADAPTERS)
   expect(await compile(lines.join('\n'), '--types node')).toEqual({ code: 0, out: '', err: '' })
 })
 

@@ -1,12 +1,14 @@
 // What the suites of Better Auth do not try: costs, races, later releases, and the passing of time.
 
-import { betterAuth } from 'better-auth'
-import { magicLink, organization, username } from 'better-auth/plugins'
-import { expect, onTestFinished, test } from 'vitest'
+import { type BetterAuthOptions, betterAuth } from 'better-auth'
+import { admin, magicLink, organization, twoFactor, username } from 'better-auth/plugins'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { AuthUser, authActors } from '../../node/adapters/better-auth/index.ts'
 import { Actor, type IndexQuery, type MeshNode } from '../../node/index.ts'
 import { createTestMesh } from '../../testnet/in-process/index.ts'
 import { authOn, census, cookiesOf, optionsOn, password, person, signUp } from './app.ts'
+
+vi.setConfig({ testTimeout: 180_000 }) // Some tests make hundreds of transactions.
 
 class Byline extends Actor {
   static readonly options = { readOnly: ['of'] } as const
@@ -16,8 +18,8 @@ class Byline extends Actor {
   }
 }
 
-async function start() {
-  const mesh = await createTestMesh({ peers: 3, actors: { ...authActors, Byline } })
+async function start(peers = 3, actors = {}) {
+  const mesh = await createTestMesh({ peers, actors: { ...authActors, Byline, ...actors } })
   onTestFinished(() => mesh.close())
   const auth = authOn(mesh.node)
   const { adapter, internalAdapter } = await auth.$context
@@ -45,7 +47,24 @@ function metered(node: MeshNode, meter: { records: number }): MeshNode {
         meter.records += size
         return size
       }
-      return { count, page: (query: IndexQuery) => count(query).then(() => index.page(query)) }
+      const page = (query: IndexQuery) => count(query).then(() => index.page(query))
+      return { with: () => ({ count, page, counts: (query: IndexQuery) => index.counts(query) }) }
+    },
+  } as unknown as MeshNode
+}
+
+/** Counts the states that are really read. */
+function reading(node: MeshNode, meter: { records: number }): MeshNode {
+  return {
+    ...metered(node, meter),
+    index(type: string, name: string) {
+      const index = node.index(type, name)
+      async function page(query: IndexQuery) {
+        const found = await index.page(query)
+        meter.records += found.rows.length
+        return found
+      }
+      return { with: () => ({ page, count: index.count.bind(index), counts: index.counts.bind(index) }) }
     },
   } as unknown as MeshNode
 }
@@ -57,6 +76,8 @@ async function visit(node: MeshNode, name: string, then: 'stay' | 'leave'): Prom
     ...optionsOn(node),
     plugins: [
       organization({ teams: { enabled: true } }),
+      twoFactor(),
+      admin({ defaultRole: 'admin' }),
       magicLink({
         sendMagicLink(link) {
           token = link.token
@@ -96,6 +117,10 @@ async function visit(node: MeshNode, name: string, then: 'stay' | 'leave'): Prom
   await api.acceptInvitation({ headers: guest.headers, body: { invitationId } })
   expect(await api.listOrganizations({ headers })).toHaveLength(1)
   expect((await api.getFullOrganization({ headers }))?.members).toHaveLength(2)
+  await api.enableTwoFactor({ headers, body: { password } })
+  await api.getTOTPURI({ headers, body: { password } })
+  await api.setRole({ headers, body: { userId: guest.id, role: 'user' } })
+  await api.listUserSessions({ headers, body: { userId: guest.id } })
   if (then === 'stay')
     return void (await api.signInMagicLink({ headers, body: { email: person(name).email } }))
 
@@ -113,7 +138,7 @@ test('the usual paths read no record of other people, and deletions leave nothin
   await visit(metered(mesh.node, alone), 'ada', 'leave')
   expect(await census(mesh.node)).toEqual({})
   await visit(mesh.node, 'bob', 'stay')
-  expect(Object.keys(await census(mesh.node))).toHaveLength(9)
+  expect(Object.keys(await census(mesh.node))).toHaveLength(10)
   await visit(metered(mesh.node, amongOthers), 'ada', 'leave')
   expect(alone.records).toBeGreaterThan(0)
   expect(amongOthers).toEqual(alone)
@@ -130,7 +155,7 @@ test('names and keys show no address and no token, and any text can be looked up
   }
   await adapter.create({ model: 'verification', data, forceAllowId: true })
   const pages = ['AuthUser', 'AuthRecord'].flatMap((type) =>
-    ['fields', 'unique'].map((name) => mesh.node.index(type, name).page()),
+    ['fields', 'references', 'unique'].map((name) => mesh.node.index(type, name).page()),
   )
   const shown = JSON.stringify(await Promise.all([mesh.node.actors(), ...pages]))
   expect([id, token, 'example.com', data.id].filter((text) => shown.includes(text))).toEqual([id])
@@ -335,4 +360,200 @@ test('a live query follows the name of a user', async () => {
     else break
   }
   expect(names).toEqual(['ada', 'Countess', 'nobody'])
+})
+
+test.each([1, 3])(
+  'a link, a reset and a backup code work once, and a ban holds at once, on %i peers',
+  async (peers) => {
+    const { mesh, auth, internalAdapter } = await start(peers)
+    const [ada, boss] = [await signUp(auth, 'ada'), await signUp(auth, 'boss')] // from before the plugins
+    await internalAdapter.updateUser(ada.id, { emailVerified: true })
+    let token = ''
+    const mail = async (sent: { token: string }) => {
+      token = sent.token
+    }
+    const server = (n: number) => {
+      const options = optionsOn(mesh.peer(n % peers))
+      return betterAuth({
+        ...options,
+        emailAndPassword: { ...options.emailAndPassword, sendResetPassword: mail },
+        plugins: [
+          magicLink({ sendMagicLink: mail }),
+          twoFactor({ skipVerificationOnEnable: true }),
+          admin({ adminUserIds: [boss.id] }),
+        ],
+      }).api
+    }
+    const api = server(0)
+    async function winner(request: (at: typeof api) => Promise<Response>): Promise<Headers> {
+      const responses = await times(3, (n) => request(server(n)))
+      expect(responses.map(({ ok, status }) => (status < 500 ? ok : status)).sort()).toEqual([
+        false,
+        false,
+        true,
+      ])
+      return cookiesOf(responses.find(({ ok }) => ok)!)
+    }
+    const [{ email }, asResponse] = [person('ada'), true as const]
+    await api.signInMagicLink({ headers: {}, body: { email } })
+    await winner((at) => at.magicLinkVerify({ headers: {}, query: { token }, asResponse }))
+    await api.requestPasswordReset({ body: { email } })
+    await winner((at) => at.resetPassword({ body: { token, newPassword: password }, asResponse }))
+    const enabled = await api.enableTwoFactor({ headers: ada.headers, body: { password } })
+    const [code = ''] = 'backupCodes' in enabled ? enabled.backupCodes : []
+    const headers = await winner(async (at) => {
+      const headers = cookiesOf(await at.signInEmail({ body: person('ada'), asResponse }))
+      return at.verifyBackupCode({ headers, body: { code }, asResponse })
+    })
+
+    const users = () => times(3, async (n) => (await server(n).getSession({ headers }))?.user.id)
+    expect(await users()).toEqual(Array(3).fill(ada.id))
+    await api.banUser({ headers: boss.headers, body: { userId: ada.id } })
+    expect(await users()).toEqual(Array(3).fill(undefined))
+    await api.removeUser({ headers: boss.headers, body: { userId: ada.id } })
+    await mesh.advance('2 days')
+    expect(await census(mesh.node)).toEqual({ user: 1, account: 1, session: 1 })
+  },
+)
+
+test('the servers share a rate limit, and delete the counters of a flood once for all requests', async () => {
+  const { mesh } = await start()
+  const meter = { records: 0 }
+  const rateLimit = { enabled: true, storage: 'database', window: 3600, max: 4 } as const
+  const server = (n: number) => betterAuth({ ...optionsOn(reading(mesh.peer(n % 3), meter)), rateLimit })
+  const responses = await times(9, (n) => server(n).handler(new Request('http://localhost:3000/api/auth/ok')))
+  expect(responses.map(({ status }) => status).sort()).toEqual([...Array(4).fill(200), ...Array(5).fill(429)])
+
+  const { adapter } = await server(0).$context
+  await times(200, (n) =>
+    adapter.create({ model: 'rateLimit', data: { key: `${n}`, count: 1, lastRequest: n } }),
+  )
+  meter.records = 0
+  await times(8, () =>
+    adapter.deleteMany({ model: 'rateLimit', where: [{ field: 'lastRequest', operator: 'lt', value: 200 }] }),
+  )
+  expect(meter.records).toBeLessThan(8 * 200)
+  expect(await census(mesh.node)).toEqual({ rateLimit: 1 })
+})
+
+test('an admin’s page of the newest or the unbanned users reads only that page, and misses no older user', async () => {
+  const { mesh, auth } = await start(1)
+  const meter = { records: 0 }
+  const { adapter, internalAdapter: store } = await betterAuth({
+    ...optionsOn(reading(mesh.node, meter)),
+    plugins: [admin()],
+  }).$context
+  await times(20, (n) =>
+    adapter.create({ model: 'user', data: { ...person(`${n}`), createdAt: new Date(n), banned: n > 2 } }),
+  )
+  const names = async (...query: Parameters<typeof store.listUsers>) =>
+    (await store.listUsers(...query)).map(({ name }) => name)
+  const unbanned = [{ field: 'banned', value: false }]
+  meter.records = 0
+  expect(await names(2, 1, { field: 'createdAt', direction: 'desc' })).toEqual(['18', '17'])
+  expect(await names(9, 0, { field: 'name', direction: 'asc' }, unbanned)).toEqual(['0', '1', '2'])
+  expect([await store.countTotalUsers(unbanned), meter.records]).toEqual([3, 6])
+
+  await signUp(auth, 'old')
+  expect(await store.countTotalUsers(unbanned)).toBe(4)
+  expect(await names(9, 0, undefined, unbanned)).toContain('old')
+  expect(await names(4, 0, { field: 'banned', direction: 'asc' })).toContain('old')
+})
+
+const below = (model: string) =>
+  ({ fields: { parent: { type: 'string', references: { model, field: 'id' } } } }) as const
+const files = {
+  plugins: [{ id: 'files', schema: { folder: below('user'), file: below('folder') } }],
+} satisfies BetterAuthOptions
+
+async function withFiles(node: MeshNode) {
+  const { adapter } = await betterAuth({ ...optionsOn(node), ...files }).$context
+  const add = async (model: string, parent: string) =>
+    (await adapter.create<{ id: string; parent: string }>({ model, data: { parent } })).id
+  return { adapter, add }
+}
+
+test('[auth-no-orphans] a server without a plugin deletes its records with their user, also late ones', async () => {
+  const { mesh, auth, adapter } = await start()
+  const { id } = await signUp(auth, 'ada')
+  const { add } = await withFiles(mesh.peer(1))
+  let runs = 0
+  await adapter.transaction(async (inside) => {
+    await inside.delete({ model: 'user', where: byId(id) })
+    if (++runs === 1) await add('file', await add('folder', id))
+  })
+  expect(await census(mesh.node)).toEqual({})
+})
+
+test('[auth-no-orphans] a record that a large cascade has yet to delete gets no child', async () => {
+  const { mesh, auth } = await start()
+  const { id } = await signUp(auth, 'ada')
+  const { adapter, add } = await withFiles(mesh.node)
+  const parent = await add('folder', id)
+  const late = adapter.transaction(async (inside) => {
+    await inside.create({ model: 'file', data: { parent } })
+    await mesh.node.deleteActor(AuthUser, id) // as between the commit of a deletion and its sends
+  })
+  await expect(late).rejects.toThrow('names no user')
+})
+
+test('a large cascade spares the records that have got another parent before its commit', async () => {
+  const { mesh, auth } = await start(1)
+  const [ada, bob] = [await signUp(auth, 'ada'), await signUp(auth, 'bob')]
+  const { adapter, add } = await withFiles(mesh.node)
+  await times(70, () => add('folder', ada.id))
+  const folders = await adapter.findMany<{ id: string }>({
+    model: 'folder',
+    where: [{ field: 'parent', value: ada.id }],
+  })
+  await adapter.transaction(async (inside) => {
+    await inside.delete({ model: 'user', where: byId(ada.id) })
+    await adapter.update({ model: 'folder', where: byId(folders.at(-1)!.id), update: { parent: bob.id } })
+  })
+  await mesh.settle()
+  expect(await census(mesh.node)).toEqual({ user: 1, account: 1, session: 1, folder: 1 })
+})
+
+test('a method can call Better Auth at the cost of its user, and a transaction of the mesh cannot', async () => {
+  class Desk extends Actor {
+    async enrol(name: string): Promise<string> {
+      return (await signUp(auth, name)).id
+    }
+  }
+  const { mesh, auth, internalAdapter } = await start(3, { Desk })
+  let paidMs = 0
+  mesh.node.on('charged', ({ costs }) => {
+    paidMs += costs.get('eve') ?? 0
+  })
+  const id = await mesh.node.actor(Desk, 'a').with({ payer: 'eve' }).enrol('ada')
+  await mesh.advance('1s')
+  expect(paidMs).toBeGreaterThan(4.5) // the fixed price of a transaction with three calls
+  for (const write of [
+    () => internalAdapter.deleteUser(id),
+    () => internalAdapter.updateUserByEmail('ada@example.com', { name: 'Eve' }),
+  ])
+    await expect(mesh.node.transaction<unknown>(write)).rejects.toThrow('transaction')
+  expect(await internalAdapter.findUserById(id)).toMatchObject({ name: 'ada' })
+})
+
+// Apps have such actors on their disks. If this test fails, the change needs a migration.
+test('names, states and unique keys are those of release 0.4', async () => {
+  const { mesh, adapter } = await start(1)
+  const [createdAt, updatedAt, expiresAt] = [new Date(1), new Date(2), new Date('9999-01-01')]
+  const fields = { id: 's4', userId: 'u7', token: 't', createdAt, updatedAt, expiresAt }
+  await adapter.create({ model: 'user', data: { ...person('ada'), id: 'u7' }, forceAllowId: true })
+  await adapter.create({ model: 'session', data: fields, forceAllowId: true })
+  const { rows } = await mesh.node.index('AuthRecord', 'unique').page({ states: true })
+  const references = [{ field: 'userId', parent: 'user', target: 'id', onDelete: 'cascade' }]
+  const state = { model: 'session', fields, unique: [['token']], references, expires: true, revision: 1 }
+  expect(rows).toEqual([
+    {
+      name: 'session:W4QBV-foau87P9D8JPOt00',
+      key: 'GGnlJb-dwfDd-PzFJcbsSx',
+      state: { ...state, incarnation: expect.any(String) },
+    },
+  ])
+  expect(
+    await mesh.node.index('AuthUser', 'fields').get(['user', 'name', '_e5DDUC9V9', '_e5DDUC9V97qwYbNl5ADPQ']),
+  ).toMatchObject({ name: 'u7' })
 })

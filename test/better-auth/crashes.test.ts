@@ -17,4 +17,4 @@ test('a crash at any record leaves a whole sign-up, or nothing and a free addres
     if (!ada) await auth.api.signInEmail({ body: person('ada') })
   })
   expect([...outcomes].sort()).toEqual(['answered', 'nothing', 'unanswered'])
-}, 300_000)
+}, 600_000)

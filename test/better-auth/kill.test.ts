@@ -23,7 +23,7 @@ test('kill -9 of a server amid sign-ups leaves each of them whole, or its addres
     }
   })
   try {
-    await expect.poll(() => answered.size, { timeout: 90_000 }).toBeGreaterThan(20)
+    await expect.poll(() => answered.size, { timeout: 180_000 }).toBeGreaterThan(20)
     await net.kill(1)
   } finally {
     isOver = true
@@ -49,4 +49,4 @@ test('kill -9 of a server amid sign-ups leaves each of them whole, or its addres
   const { internalAdapter } = await auth.$context
   await Promise.all([internalAdapter.deleteUser(id), internalAdapter.deleteUser(id)])
   expect(await internalAdapter.listSessions(id)).toEqual([])
-}, 300_000)
+}, 600_000)

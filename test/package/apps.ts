@@ -22,11 +22,23 @@ export const COMMON_JS = [REQUIRE, PLAIN, COUNT].join('\n')
 export const ONCE = `${REQUIRE}\ncreateNode({ dataDir: './once' }).then((node) => node.close())`
 export const TYPESCRIPT = [IMPORT, TYPED, COUNT].join('\n')
 
-/** Uses the types of every entry. The last line is an error only if references have types. */
+/** Uses the types of every entry but those in ADAPTERS. The last line is an error only if references have types. */
 export const ALL_TYPES = `${TYPESCRIPT}
 export type Entries = [typeof import('actor-mesh/test'), typeof import('actor-mesh/testnet'), typeof import('actor-mesh/http'), typeof import('actor-mesh/client'), typeof import('actor-mesh/react'), typeof import('actor-mesh/otel'), typeof import('actor-mesh/server'), typeof import('actor-mesh/next'), typeof import('actor-mesh/vite')]
 // @ts-expect-error
 export const wrong = (node: import('actor-mesh').MeshNode) => node.actor(Counter, 'a').increment('one')`
+
+/** The entries that need another library. */
+export const ADAPTERS = `import { createNode } from 'actor-mesh'
+import { authActors, meshAdapter } from 'actor-mesh/better-auth'
+import { langGraphActors, MeshSaver } from 'actor-mesh/langgraph'
+createNode({ dataDir: './adapters', actors: { ...authActors, ...langGraphActors } }).then(async (node) => {
+  await meshAdapter(node)({}).create({ model: 'user', data: { name: 'Ada', email: process.pid + '@example.com' } })
+  await new MeshSaver(node).deleteThread('chat')
+  await node.close()
+})
+// @ts-expect-error
+export const wrong = () => meshAdapter('node')`
 
 /** A class in a thread of its own, the web page and a second process need the package's other files. */
 export const EVERYTHING = {

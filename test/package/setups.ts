@@ -59,14 +59,29 @@ const starter = (name: string, tool: string, manager: string, runner: string): S
 
 const typed = (version: string): Setup => ({
   name: `strict TypeScript ${version.split('.')[0]}`,
-  tools: [`typescript@${version}`, '@types/node@22.18.0', '@opentelemetry/api@1.10.0'],
-  files: { 'app.mts': apps.ALL_TYPES, 'app.cts': apps.ALL_TYPES, 'old.mts': "import 'actor-mesh/test'" },
+  tools: [
+    `typescript@${version}`,
+    '@types/node@22.18.0',
+    '@opentelemetry/api@1.10.0',
+    '@better-auth/core@1.7.30',
+    '@langchain/core@1.5.1',
+    '@langchain/langgraph-checkpoint@1.2.3',
+  ],
+  files: {
+    'adapters.mts': apps.ADAPTERS,
+    'adapters.cts': apps.ADAPTERS,
+    'app.mts': apps.ALL_TYPES,
+    'app.cts': apps.ALL_TYPES,
+    'old.mts': "import 'actor-mesh/test'",
+  },
   steps: [
     `tsc --strict --skipLibCheck false --module nodenext --types node app.mts app.cts`,
     `tsc --strict --skipLibCheck false --module nodenext --target es2022 --noEmit old.mts`,
+    'tsc --strict --skipLibCheck --module nodenext --types node adapters.mts adapters.cts',
+    'node adapters.mjs && node adapters.cjs',
   ],
   app: 'node app.cjs',
-  note: '`skipLibCheck: false`, `module: nodenext`; all entries, from ESM and CommonJS',
+  note: '`skipLibCheck: false`, `module: nodenext`; all entries, from ESM and CommonJS. Those for Better Auth and LangGraph with `skipLibCheck`, because the types of Better Auth name a module of Bun',
 })
 
 const bundled = (name: string, options: string, out: string): Setup => ({

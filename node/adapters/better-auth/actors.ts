@@ -4,8 +4,8 @@
 //   AuthRecord/account:Zk3…      { id: 'a1', userId: 'u7', providerId: 'credential', password: '…' }
 //   AuthRecord/session:9xQ…      { id: 's4', userId: 'u7', token: '…', expiresAt: … }
 //
-// The classes know no schema. One index has a row for every field, and each state lists its own unique fields. So a
-// release with another plugin changes no class, and has no index to build.
+// The classes know no schema. One index has a row for every field, and each state lists its own unique fields and
+// references. So a release with another plugin changes no class, and has no index to build.
 
 import { hash } from 'node:crypto'
 import { Actor, index, type KeyPart, PublicError, snapshot, unique } from '../../index.ts'
@@ -13,6 +13,16 @@ import { type Fields, matches, type Patch, patched, type Where } from './conditi
 
 /** An expired record stays for this long, so that Better Auth can still tell an expired code from a wrong one. */
 const GRACE_MS = 3600_000
+/** An alarm can be ten years ahead. A record that lasts longer than nine is meant to stay. */
+const FOR_EVER_MS = 9 * 365 * 24 * 3600_000
+
+/** A foreign key: `field` has the value that `target` has in a record of the model `parent`. */
+export interface StoredReference {
+  readonly field: string
+  readonly parent: string
+  readonly target: string
+  readonly onDelete: string
+}
 
 export interface Stored<Own extends Fields = Fields> {
   /** Such as `session`. Empty as long as the record does not exist. */
@@ -20,6 +30,8 @@ export interface Stored<Own extends Fields = Fields> {
   readonly fields: Own
   /** The groups of fields whose values this record has taken in the unique index. */
   readonly unique: readonly (readonly string[])[]
+  /** For a process that deletes its parent, and lacks its plugin. */
+  readonly references: readonly StoredReference[]
   /** Whether it deletes itself after its `expiresAt`. */
   readonly expires: boolean
   /** Tells it from an earlier or later record with the same ID. */
@@ -53,14 +65,25 @@ export function keyOf(value: unknown): readonly KeyPart[] | undefined {
 
 /** A record of Better Auth. Only the adapter calls its methods. */
 export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> {
-  // Reads take the stored state, so an actor is of no use in memory once it was written.
-  static readonly options = { readOnly: ['check'], idleMs: 30_000 } as const
+  static readonly actorName: string = 'AuthRecord'
+  /** @internal Reads take the stored state, so an actor is of no use in memory once it was written. */
+  static readonly options = {
+    readOnly: ['check'],
+    idleMs: 30_000,
+    retry: { attempts: Number.POSITIVE_INFINITY },
+  } as const
   static readonly indexes = {
     fields: index<readonly KeyPart[], undefined, Stored>(({ model, fields }) =>
       Object.entries(fields).map(([field, value]) => {
         const key = keyOf(value)
         return key && { key: [model, field, ...key] }
       }),
+    ),
+    references: index<readonly [parent: string, reference: string], undefined, Stored>(
+      ({ model, references }) =>
+        references.map(({ parent, field, target, onDelete }) => ({
+          key: [parent, JSON.stringify([model, field, target, onDelete])],
+        })),
     ),
     unique: unique<string, undefined, Stored>(({ model, fields, unique }) =>
       unique.map((group) => ({
@@ -72,6 +95,7 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
     model: '',
     fields: {} as Own,
     unique: [],
+    references: [],
     expires: false,
     incarnation: '',
     revision: 0,
@@ -98,8 +122,21 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
   }
 
   /** @internal A deletion that may come late, or twice. */
-  discard(incarnation: string): void {
-    if (this.state.incarnation === incarnation || this.state.incarnation === '') this.context.deleteSelf()
+  discard(expected: Expected): void {
+    if (this.#is(expected) || this.state.incarnation === '') this.context.deleteSelf()
+  }
+
+  /** @internal Deletes other records, if they still meet `where`. It is called on an actor that is no record itself. */
+  async sweep(
+    type: string,
+    records: readonly (readonly [name: string, incarnation: string])[],
+    where: Where,
+  ): Promise<void> {
+    const kind = type === AuthUser.actorName ? AuthUser : AuthRecord
+    await Promise.all(
+      records.map(([name, incarnation]) => this.context.actor(kind, name).discard({ incarnation, where })),
+    )
+    this.context.deleteSelf()
   }
 
   #is({ incarnation, revision = this.state.revision, where = [] }: Expected): boolean {
@@ -111,11 +148,11 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
     this.state = { ...next, fields: next.fields as Own, revision: this.state.revision + 1 }
     const { expiresAt } = next.fields
     const leftMs = next.expires && expiresAt instanceof Date ? expiresAt.getTime() - Date.now() : Number.NaN
-    if (Number.isNaN(leftMs)) this.schedule.cancel('expiry')
+    if (Number.isNaN(leftMs) || leftMs > FOR_EVER_MS) this.schedule.cancel('expiry')
     else
       this.schedule
         .with({ id: 'expiry' })
-        .after(Math.max(leftMs, 0) + GRACE_MS, this.discard, next.incarnation)
+        .after(Math.max(leftMs, 0) + GRACE_MS, this.discard, { incarnation: next.incarnation })
   }
 }
 
@@ -134,10 +171,13 @@ export interface AuthUserFields {
  * A user of Better Auth, whose ID is the actor's name. Read it with `states(AuthUser, ids)`, also in a live query, or follow
  * its changes with a consumer. Change it only through Better Auth.
  */
-export class AuthUser extends AuthRecord<AuthUserFields> {}
+export class AuthUser extends AuthRecord<AuthUserFields> {
+  static override readonly actorName = 'AuthUser'
+}
 
 /** Numbers the records of one model, for `generateId: 'serial'`. */
 export class AuthSequence extends Actor<{ last: number }> {
+  static readonly actorName = 'AuthSequence'
   override state = { last: 0 }
   /** @internal */
   next(): number {

@@ -15,10 +15,10 @@ import {
 } from '@better-auth/core/db/adapter'
 import { BadInputError, type MeshNode } from '../../index.ts'
 import { AuthSequence, type Stored } from './actors.ts'
-import { compare, type Fields, oneOf, type Patch, type Where } from './conditions.ts'
-import { type AuthDraft, atomically, falseIfBeaten, RECORDS_AT_ONCE, untilDone } from './draft.ts'
+import { type Fields, oneOf, type Patch, type Where } from './conditions.ts'
+import { type AuthDraft, asApp, atomically, falseIfBeaten, RECORDS_AT_ONCE, untilDone } from './draft.ts'
 import { actorName, type Model, modelsOf } from './models.ts'
-import { chunksOf, find } from './queries.ts'
+import { chunksOf, find, idsOf } from './queries.ts'
 
 interface Scope {
   node(): Promise<MeshNode>
@@ -140,7 +140,6 @@ function translate(schema: BetterAuthDBSchema, models: ReadonlyMap<string, Model
   return {
     model,
     where,
-    valueIn,
     fieldsOf: (row: unknown): Fields =>
       Object.fromEntries(Object.entries(row ?? {}).map(([column, value]) => [fieldOf(column), value])),
     rowOf: <Row>(record: Stored | undefined): Row =>
@@ -155,7 +154,7 @@ function operations(scope: Scope, schema: BetterAuthDBSchema, options: BetterAut
   const read = (query: Query) => translate(schema, models, query)
   const newId = async ({ name }: Model): Promise<string | number> =>
     options.advanced?.database?.generateId === 'serial'
-      ? (await scope.node()).actor(AuthSequence, name).next()
+      ? scope.node().then((node) => asApp(() => node.actor(AuthSequence, name).next()))
       : randomUUID()
   const deleteMany = (query: Query): Promise<number> => {
     const { model, where } = read(query)
@@ -172,11 +171,9 @@ function operations(scope: Scope, schema: BetterAuthDBSchema, options: BetterAut
       return rowOf((await scope.run((draft) => draft.find(model, where, 1)))[0])
     },
     async findMany({ sortBy, offset = 0, limit, ...query }) {
-      const { model, where, rowOf, valueIn } = read(query)
-      const records = await scope.run((draft) => draft.find(model, where, sortBy ? Infinity : offset + limit))
-      const sign = sortBy?.direction === 'desc' ? -1 : 1
-      if (sortBy) records.sort((a, b) => sign * compare(valueIn(a, sortBy.field), valueIn(b, sortBy.field)))
-      return records.slice(offset, offset + limit).map((record) => rowOf(record))
+      const { model, where, rowOf } = read(query)
+      const records = await scope.run((draft) => draft.find(model, where, offset + limit, sortBy))
+      return records.slice(offset).map((record) => rowOf(record))
     },
     count(query) {
       const { model, where } = read(query)
@@ -219,9 +216,16 @@ async function update(scope: Scope, model: Model, where: Where, patch: Patch, li
     if (record === undefined) return undefined
     if (another !== undefined || record.unique.flat().some(changes)) return inDraft()
     const actor = node.actor(model.type, actorName(model, record.fields['id']))
-    return actor.patch({ incarnation: record.incarnation, where }, patch, model.defaults).catch(falseIfBeaten)
+    const expected = { incarnation: record.incarnation, where }
+    return asApp(() => actor.patch(expected, patch, model.defaults)).catch(falseIfBeaten)
   })
 }
+
+/**
+ * The last write of several batches for each model. They take turns, because many requests at once ask to delete all old
+ * counters of the rate limit. After a flood, each of them would read all counters, and compete for each batch.
+ */
+const largeWrites = new WeakMap<Model, Promise<unknown>>()
 
 /** Outside of a transaction, any number of records can be written, with one commit for each batch. Gives their number. */
 async function inBatches(
@@ -231,9 +235,18 @@ async function inBatches(
   write: (draft: AuthDraft, batch: Where) => Promise<readonly Stored[]>,
 ): Promise<number> {
   if (scope.isInTransaction()) return (await scope.run((draft) => write(draft, where))).length
-  const ids = (await find(await scope.node(), model, where)).map(({ fields }) => fields['id'])
-  let written = 0
-  for (const batch of chunksOf(ids, RECORDS_AT_ONCE))
-    written += (await scope.run((draft) => write(draft, [oneOf('id', batch), ...where]))).length
+  const node = await scope.node()
+  const writeAll = async (ids: readonly unknown[]): Promise<number> => {
+    let written = 0
+    for (const batch of chunksOf(ids, RECORDS_AT_ONCE))
+      written += (await scope.run((draft) => write(draft, [oneOf('id', batch), ...where]))).length
+    return written
+  }
+  const first = await idsOf(node, model, where, RECORDS_AT_ONCE + 1)
+  if (first.length <= RECORDS_AT_ONCE) return writeAll(first)
+  const written = Promise.allSettled([largeWrites.get(model)]).then(async () =>
+    writeAll(await idsOf(node, model, where)),
+  )
+  largeWrites.set(model, written)
   return written
 }

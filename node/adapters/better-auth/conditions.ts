@@ -17,12 +17,23 @@ export interface Patch {
   readonly increment?: Fields
 }
 
+export interface Sorting {
+  readonly field: string
+  readonly direction: 'asc' | 'desc'
+}
+
 export const oneOf = (field: string, values: readonly unknown[]): Condition => ({
   field,
   value: values,
   operator: 'in',
   connector: 'AND',
   mode: 'sensitive',
+})
+
+export const equalTo = (field: string, value: unknown): Condition => ({
+  ...oneOf(field, []),
+  operator: 'eq',
+  value,
 })
 
 /** As in Better Auth's adapter for SQL, all conditions with AND must hold, and one of those with OR. */

@@ -10,24 +10,28 @@
 // Reads see what is committed, with the draft laid over it, as under READ COMMITTED in SQL.
 //
 // - [auth-commit-checks] A commit changes a record only if that is still as its draft relied on.
-// - [auth-no-orphans] A commit that adds a child locks its parent. One that deletes a parent looks for new children under that lock.
+// - [auth-no-orphans] A commit that adds a child locks its parent, and each record whose deletion would cascade to that.
+//   One that deletes a record looks for new descendants under its lock, so it need not lock all of them.
 
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { currentScope, standAlone } from '../../actors/call/scope.ts'
 import { BadInputError, MeshError, type MeshNode, TakenError } from '../../index.ts'
-import { CONFLICT, conflict, type Expected, type Stored } from './actors.ts'
+import { AuthRecord, CONFLICT, conflict, type Expected, type Stored, type StoredReference } from './actors.ts'
 import {
   type Condition,
+  equalTo,
   type Fields,
   isSame,
   matches,
   oneOf,
   type Patch,
   patched,
+  type Sorting,
   type Where,
 } from './conditions.ts'
-import { actorName, type Model } from './models.ts'
-import { chunksOf, count, find, namesWith } from './queries.ts'
+import { actorName, type Model, type Reference } from './models.ts'
+import { chunksOf, count, find, namesWith, sorted, unknownChildren } from './queries.ts'
 
 /** A transaction may call 256 actors. Far fewer also fit into its five seconds on a busy machine. */
 export const RECORDS_AT_ONCE = 64
@@ -50,6 +54,23 @@ interface Write extends Lock {
 
 const keyOf = (model: Model, name: string): string => `${model.name}/${name}`
 const nameOf = (model: Model, { fields }: Stored): string => actorName(model, fields['id'])
+
+/** Finds the children that some records have by one reference. */
+const childrenOf = (records: readonly Stored[], { field, target }: Reference): Condition =>
+  oneOf(
+    field,
+    records.map(({ fields }) => fields[target]),
+  )
+
+/** A record keeps the references that only another release knows. */
+const referencesOf = ({ parents }: Model, before?: Stored): StoredReference[] => [
+  ...(before?.references.filter(({ field }) => !parents.some((each) => each.field === field)) ?? []),
+  ...parents.map(({ field, parent, target, onDelete }) => ({ field, parent: parent.name, target, onDelete })),
+]
+
+/** Makes a write. It is no part of the method, job or step that has called Better Auth, which could not begin a transaction. */
+export const asApp = <Result>(write: () => Promise<Result>): Promise<Result> =>
+  currentScope() === undefined ? write() : standAlone(write)
 
 /** For a `catch`: gives false if another request was first, and passes other errors on. */
 export function falseIfBeaten(error: unknown): false {
@@ -75,7 +96,7 @@ export async function atomically<Result>(
   const { result } = await untilDone(async () => {
     const draft = new AuthDraft(node)
     const result = await work(draft)
-    return (await draft.commit()) && { result }
+    return (await asApp(() => draft.commit())) && { result }
   })
   return result
 }
@@ -85,20 +106,20 @@ export class AuthDraft {
   readonly #node: MeshNode
   readonly #writes = new Map<string, Write>()
   readonly #parents = new Map<string, Lock>()
-  /** What finds the children of the deleted records. */
-  readonly #orphans: { readonly model: Model; readonly condition: Condition }[] = []
+  /** The deleted records that may have children. */
+  readonly #removed: { readonly model: Model; readonly records: readonly Stored[] }[] = []
 
   constructor(node: MeshNode) {
     this.#node = node
   }
 
-  async find(model: Model, where: Where, limit = Infinity): Promise<Stored[]> {
+  async find(model: Model, where: Where, limit = Infinity, by?: Sorting): Promise<Stored[]> {
     const own = [...this.#writes.values()].filter((write) => write.model.name === model.name)
     const drafted = own.flatMap(({ next }) => (next && matches(next.fields, where) ? [next] : []))
-    if (drafted.length >= limit) return drafted.slice(0, limit)
-    const committed = await find(this.#node, model, where, limit + own.length)
+    if (by === undefined && drafted.length >= limit) return drafted.slice(0, limit)
+    const committed = await find(this.#node, model, where, limit + own.length, by)
     const untouched = committed.filter((record) => !this.#writes.has(keyOf(model, nameOf(model, record))))
-    return [...drafted, ...untouched].slice(0, limit)
+    return sorted(model, [...drafted, ...untouched], by).slice(0, limit)
   }
 
   async count(model: Model, where: Where): Promise<number> {
@@ -112,6 +133,7 @@ export class AuthDraft {
       model: model.name,
       fields,
       unique,
+      references: referencesOf(model),
       expires: model.expires,
       incarnation: randomUUID(),
       revision: 0,
@@ -127,7 +149,8 @@ export class AuthDraft {
       const fields = patched({ ...model.defaults, ...before.fields }, patch)
       if (fields['id'] !== before.fields['id'])
         throw new BadInputError(`The ID of a ${model.name} cannot change. Create another one instead.`)
-      const next = { ...before, fields, unique: await this.#admit(model, fields, before) }
+      const unique = await this.#admit(model, fields, before)
+      const next = { ...before, fields, unique, references: referencesOf(model, before) }
       this.#write({ model, name: nameOf(model, next), expected: { incarnation, revision }, next, rank: 0 })
       updated.push(next)
     }
@@ -144,35 +167,36 @@ export class AuthDraft {
   /** A change that leaves a record within `where` is no conflict. So a thief cannot keep a session by refreshing it. */
   async delete(model: Model, where: Where, rank?: number): Promise<Stored[]> {
     const records = await this.find(model, where)
-    await this.#remove(model, records, rank ?? records.length, ({ incarnation }) => ({ incarnation, where }))
+    await this.#remove(model, records, rank, ({ incarnation }) => ({ incarnation, where }))
     return records
   }
 
   async #remove(
     model: Model,
     records: readonly Stored[],
-    rank: number,
+    givenRank: number | undefined,
     expect: (record: Stored) => Expected,
   ) {
     if (records.length === 0) return
-    const children = model.children.map((reference) => ({
-      ...reference,
-      condition: oneOf(
-        reference.field,
-        records.map(({ fields }) => fields[reference.target]),
-      ),
-    }))
+    const children = await this.#children(model, records)
+    // The record with which a cascade begins is never left to a send [auth-no-orphans].
+    const rank = givenRank ?? (children.length > 0 && !model.expires ? 0 : records.length)
     for (const { child, onDelete, condition } of children)
       if (['restrict', 'no action'].includes(onDelete) && (await this.find(child, [condition], 1)).length > 0)
         throw new BadInputError(`A ${child.name} still refers to this ${model.name}. Delete that first.`)
     for (const record of records)
       this.#write({ model, name: nameOf(model, record), expected: expect(record), next: undefined, rank })
+    if (children.length > 0) this.#removed.push({ model, records })
     for (const { child, field, onDelete, condition } of children) {
-      this.#orphans.push({ model: child, condition })
       const value = onDelete === 'set default' ? (child.defaults[field] ?? null) : null
       if (onDelete === 'cascade') await this.delete(child, [condition], Number.MAX_SAFE_INTEGER)
       else await this.update(child, [condition], { set: { [field]: value } })
     }
+  }
+
+  async #children(model: Model, records: readonly Stored[]) {
+    const references = [...model.children, ...(await unknownChildren(this.#node, model))]
+    return references.map((reference) => ({ ...reference, condition: childrenOf(records, reference) }))
   }
 
   /** The first write to a record says what the draft relies on, and the last one what becomes of it. */
@@ -188,22 +212,35 @@ export class AuthDraft {
     const isNew = (field: string): boolean => !isSame(old?.[field], fields[field])
     const isSet = (field: string): boolean => (fields[field] ?? null) !== null
     const taken = model.unique.filter((group) => group.every(isSet) && group.some(isNew))
-    const references = model.parents.filter(({ field }) => isSet(field) && isNew(field))
+    const references = model.parents.filter(({ field }) => isNew(field))
     await Promise.all([
       ...taken.map((group) => this.#refuseTaken(model, fields, group)),
-      ...references.map(async ({ field, parent, target }) => {
-        const where = [oneOf(target, [fields[field]])]
-        if (parent === model && matches(fields, where)) return
-        const [record] = await this.find(parent, where, 1)
-        if (record === undefined)
-          throw new BadInputError(
-            `The ${field} of this ${model.name} names no ${parent.name}. Create that first.`,
-          )
-        const [name, expected] = [nameOf(parent, record), { incarnation: record.incarnation, where }]
-        this.#parents.set(keyOf(parent, name), { model: parent, name, expected })
-      }),
+      ...references.map((reference) => this.#relyOnParent(reference, fields, new Set())),
     ])
     return [...(before?.unique.filter((group) => !group.some(isNew)) ?? []), ...taken]
+  }
+
+  async #relyOnParent(
+    { child, field, parent, target }: Reference,
+    fields: Fields,
+    seen: Set<string>,
+  ): Promise<void> {
+    const where = [oneOf(target, [fields[field]])]
+    if ((fields[field] ?? null) === null || (parent === child && matches(fields, where))) return
+    const [record] = await this.find(parent, where, 1)
+    if (record === undefined)
+      throw new BadInputError(
+        `The ${field} of this ${child.name} names no ${parent.name}. Create that first.`,
+      )
+    const name = nameOf(parent, record)
+    const key = keyOf(parent, name)
+    if (seen.has(key)) return
+    seen.add(key)
+    const cascades = parent.parents.filter(({ onDelete }) => onDelete === 'cascade')
+    const unmoved = cascades.map(({ field }) => equalTo(field, record.fields[field] ?? null))
+    const expected = { incarnation: record.incarnation, where: [...where, ...unmoved] }
+    this.#parents.set(key, { model: parent, name, expected })
+    await Promise.all(cascades.map((above) => this.#relyOnParent(above, record.fields, seen)))
   }
 
   /**
@@ -218,6 +255,7 @@ export class AuthDraft {
 
   /** Gives false, and changes nothing, if another request was first. */
   async commit(): Promise<boolean> {
+    if (this.#writes.size === 0) return true
     const node = this.#node
     const actor = ({ model, name }: Lock) => node.actor(model.type, name)
     const writes = [...this.#writes.values()].sort((a, b) => a.rank - b.rank)
@@ -225,23 +263,42 @@ export class AuthDraft {
     const { now = [], later = [] } = Object.groupBy(writes, ({ rank }, n) =>
       rank === 0 || n < RECORDS_AT_ONCE ? 'now' : 'later',
     )
+    const sweeps = sweepsOf(later)
+    const sweeper = node.actor(AuthRecord, `sweep-${randomUUID()}`)
     const apply = async (): Promise<true> => {
       await Promise.all(parents.map((lock) => actor(lock).check(lock.expected))) // [auth-no-orphans]
       await Promise.all(now.map((write) => actor(write).replace(write.expected, write.next)))
-      await Promise.all(this.#orphans.map(({ model, condition }) => this.#refuseOrphans(model, condition)))
-      await Promise.all(later.map((write) => actor(write).send.discard(write.expected.incarnation)))
+      await Promise.all(this.#removed.map(({ model, records }) => this.#refuseOrphans(model, records)))
+      await Promise.all(sweeps.map((sweep) => sweeper.send.sweep(...sweep)))
       return true
     }
-    const isOneCall = writes.length + parents.length + this.#orphans.length <= 1
+    const isOneCall = writes.length + parents.length + this.#removed.length <= 1
     if (!(await (isOneCall ? apply() : node.transaction(apply)).catch(falseIfBeaten))) return false
     // The sends finish a large deletion if this process dies. These calls finish it before the answer.
     for (const chunk of chunksOf(later, RECORDS_AT_ONCE))
-      await Promise.all(chunk.map((write) => actor(write).discard(write.expected.incarnation)))
+      await Promise.all(chunk.map((write) => actor(write).discard(write.expected)))
     return true
   }
 
-  async #refuseOrphans(model: Model, condition: Condition): Promise<void> {
-    for await (const name of namesWith(this.#node, model, condition))
-      if (!this.#writes.has(keyOf(model, name))) throw conflict() // [auth-no-orphans]
+  async #refuseOrphans(model: Model, records: readonly Stored[]): Promise<void> {
+    await Promise.all(
+      (await this.#children(model, records)).map(async ({ child, condition }) => {
+        for await (const name of namesWith(this.#node, child, condition))
+          if (!this.#writes.has(keyOf(child, name))) throw conflict() // [auth-no-orphans]
+      }),
+    )
   }
+}
+
+/** One send has many deletions, because a transaction can make only so many. Those with one `where` are of one model. */
+function sweepsOf(deletions: readonly Write[]): Parameters<AuthRecord['sweep']>[] {
+  return [...Map.groupBy(deletions, ({ expected }) => expected.where)].flatMap(([where = [], writes]) =>
+    chunksOf(writes, RECORDS_AT_ONCE).map(
+      (chunk): Parameters<AuthRecord['sweep']> => [
+        chunk[0]!.model.type.actorName,
+        chunk.map(({ name, expected }) => [name, expected.incarnation]),
+        where,
+      ],
+    ),
+  )
 }

@@ -11,11 +11,15 @@ export interface Model {
   readonly unique: readonly (readonly string[])[]
   /** The fields in which few records have the same value, as far as the schema tells. */
   readonly selective: readonly string[]
+  /** The fields whose rows in the index are sorted by their values. */
+  readonly sorted: readonly string[]
   /** For records that are older than a field. */
   readonly defaults: Fields
   readonly expires: boolean
   readonly parents: Reference[]
   readonly children: Reference[]
+  /** The names of all models that this process knows. */
+  readonly known: readonly string[]
 }
 
 /** A foreign key: `field` of the child has the value that `target` has in its parent. */
@@ -39,7 +43,7 @@ export function actorName(model: Model, id: unknown): string {
 export function modelsOf(schema: BetterAuthDBSchema, options: BetterAuthOptions): ReadonlyMap<string, Model> {
   const tables = Object.entries(schema).map(([name, table]) => ({
     table,
-    model: modelOf(name, table, options),
+    model: modelOf(name, table, options, Object.keys(schema)),
   }))
   const models = new Map(tables.map(({ model }) => [model.name, model]))
   for (const { table, model: child } of tables) {
@@ -64,7 +68,16 @@ export function modelsOf(schema: BetterAuthDBSchema, options: BetterAuthOptions)
   return models
 }
 
-function modelOf(name: string, table: BetterAuthDBSchema[string], options: BetterAuthOptions): Model {
+/** Stands for the model of a plugin that this process lacks. */
+export const unknownModel = (name: string, known: readonly string[]): Model =>
+  modelOf(name, { modelName: name, fields: {} }, {}, known)
+
+function modelOf(
+  name: string,
+  table: BetterAuthDBSchema[string],
+  options: BetterAuthOptions,
+  known: readonly string[],
+): Model {
   const fields = Object.entries(table.fields).filter(([field]) => field !== 'id')
   const indexes = table.indexes ?? []
   const isAccount = name === 'account'
@@ -82,6 +95,9 @@ function modelOf(name: string, table: BetterAuthDBSchema[string], options: Bette
       ...indexes.flatMap(({ fields }) => fields),
       ...(isAccount ? ['accountId'] : []),
     ],
+    sorted: fields
+      .filter(([, { type }]) => type === 'date' || type === 'number' || type === 'boolean')
+      .map(([field]) => field),
     defaults: Object.fromEntries(
       fields
         .filter(([, { defaultValue }]) => defaultValue !== undefined && typeof defaultValue !== 'function')
@@ -92,5 +108,6 @@ function modelOf(name: string, table: BetterAuthDBSchema[string], options: Bette
       (name === 'verification' && !options.verification?.disableCleanup),
     parents: [],
     children: [],
+    known,
   }
 }

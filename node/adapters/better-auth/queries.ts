@@ -4,19 +4,21 @@
 // memberships of the user. Two counts tell that, and three states are read. Only a query without any equality or bound,
 // such as an admin's search for a part of a name, reads all records of its model.
 
-import type { IndexRange, IndexRef, KeyPart, MeshNode } from '../../index.ts'
-import { keyOf, type Stored } from './actors.ts'
-import { type Condition, matches, type Where } from './conditions.ts'
-import { actorName, type Model } from './models.ts'
+import type { IndexQuery, IndexRange, IndexRef, KeyPart, MeshNode } from '../../index.ts'
+import { AuthRecord, keyOf, type Stored } from './actors.ts'
+import { type Condition, compare, matches, type Sorting, type Where } from './conditions.ts'
+import { actorName, type Model, type Reference, unknownModel } from './models.ts'
 
 /** The most names, prefixes or rows that one request takes. */
 const PER_REQUEST = 1000
+/** As long as a call. By default, a query waits only five seconds for an index that is new. */
+const PATIENT = { timeoutMs: 30_000 }
 
 export const chunksOf = <Item>(items: readonly Item[], size: number): Item[][] =>
   Array.from({ length: Math.ceil(items.length / size) }, (_, n) => items.slice(n * size, (n + 1) * size))
 
 const indexOf = (node: MeshNode, model: Model) =>
-  node.index(model.type, 'fields') as IndexRef<KeyPart | readonly KeyPart[], undefined, Stored>
+  node.index(model.type, 'fields').with(PATIENT) as IndexRef<KeyPart | readonly KeyPart[], undefined, Stored>
 
 const valuesOf = ({ operator, value }: Condition): readonly unknown[] =>
   operator === 'in' ? [value].flat() : [value]
@@ -41,7 +43,23 @@ async function sizeOf(node: MeshNode, model: Model, ranges: readonly IndexRange[
   return counts.reduce((sum, count) => sum + count, 0)
 }
 
-async function plan(node: MeshNode, model: Model, where: Where): Promise<readonly IndexRange[]> {
+/** Whether each record of the model has a row for the field, so that none has null there, or is older than it. */
+async function isInAll(node: MeshNode, model: Model, field: string): Promise<boolean> {
+  const { rows } = await indexOf(node, model).counts({
+    prefixes: ['id', field].map((each) => [model.name, each]),
+  })
+  return rows[0]?.count === rows[1]?.count
+}
+
+/** The index can answer for a field's default, too, if no record relies on that. */
+async function withoutFallback(node: MeshNode, model: Model, condition: Condition): Promise<Condition> {
+  const bare = { ...condition, fallback: undefined }
+  return !isIndexed(condition) && isIndexed(bare) && (await isInAll(node, model, bare.field))
+    ? bare
+    : condition
+}
+
+async function plan(node: MeshNode, model: Model, where: Where): Promise<readonly IndexRange[] | undefined> {
   const required = where.filter((each) => each.connector !== 'OR' && isIndexed(each))
   const equalities = required.filter(isEquality)
   const selective = equalities.filter(({ field }) => model.selective.includes(field))
@@ -58,7 +76,18 @@ async function plan(node: MeshNode, model: Model, where: Where): Promise<readonl
     if (typeof bound === 'number' && ['lt', 'lte', 'gt', 'gte'].includes(operator))
       return [{ prefix: [model.name, field], [operator]: bound }]
   }
-  return everything(model)
+  const bare = await Promise.all(where.map((each) => withoutFallback(node, model, each)))
+  return bare.some((each, n) => each !== where[n]) ? plan(node, model, bare) : undefined
+}
+
+async function* statesIn(node: MeshNode, model: Model, range: IndexQuery, wanted: number) {
+  let after: string | undefined
+  do {
+    const limit = after === undefined ? Math.min(Math.ceil(wanted), PER_REQUEST) : PER_REQUEST
+    const page = await indexOf(node, model).page({ ...range, limit, after, states: true })
+    yield* page.rows.map(({ state }) => state)
+    after = page.next
+  } while (after !== undefined)
 }
 
 async function* candidates(node: MeshNode, model: Model, where: Where, wanted: number) {
@@ -71,34 +100,89 @@ async function* candidates(node: MeshNode, model: Model, where: Where, wanted: n
     for (const chunk of chunksOf(names, PER_REQUEST)) yield* await node.states(model.type, chunk)
     return
   }
-  for (const range of await plan(node, model, where)) {
-    let after: string | undefined
-    do {
-      const limit = after === undefined ? Math.min(Math.ceil(wanted), PER_REQUEST) : PER_REQUEST
-      const page = await indexOf(node, model).page({ ...range, limit, after, states: true })
-      yield* page.rows.map(({ state }) => state)
-      after = page.next
-    } while (after !== undefined)
+  for (const range of (await plan(node, model, where)) ?? everything(model))
+    yield* statesIn(node, model, range, wanted)
+}
+
+/** Each record comes once, even if it moves in the index meanwhile. */
+async function* matching(records: AsyncIterable<Stored | undefined>, where: Where): AsyncIterable<Stored> {
+  const seen = new Set<unknown>()
+  for await (const record of records) {
+    if (record === undefined || seen.has(record.fields['id']) || !matches(record.fields, where)) continue
+    seen.add(record.fields['id'])
+    yield record
   }
 }
 
-/** Up to `limit` records. Their order means nothing, but stays the same. */
-export async function find(node: MeshNode, model: Model, where: Where, limit = Infinity): Promise<Stored[]> {
+export function sorted(model: Model, records: Stored[], by: Sorting | undefined): Stored[] {
+  if (by === undefined) return records
+  const valueIn = ({ fields }: Stored) => (fields[by.field] === undefined ? model.defaults : fields)[by.field]
+  return records.sort((a, b) => (by.direction === 'desc' ? -1 : 1) * compare(valueIn(a), valueIn(b)))
+}
+
+/** The first `limit` records. Without `by`, their order means nothing, but stays the same. */
+export async function find(
+  node: MeshNode,
+  model: Model,
+  where: Where,
+  limit = Infinity,
+  by?: Sorting,
+): Promise<Stored[]> {
   if (!(limit > 0)) return []
-  const found = new Map<unknown, Stored>()
-  for await (const record of candidates(node, model, where, limit)) {
-    if (record !== undefined && matches(record.fields, where)) found.set(record.fields['id'], record)
-    if (found.size >= limit) break
+  const isSortedByIndex =
+    by !== undefined &&
+    where.length === 0 &&
+    model.sorted.includes(by.field) &&
+    (await isInAll(node, model, by.field))
+  const wanted = by === undefined || isSortedByIndex ? limit : Infinity
+  const records = isSortedByIndex
+    ? statesIn(node, model, { prefix: [model.name, by.field], reverse: by.direction === 'desc' }, wanted)
+    : candidates(node, model, where, wanted)
+  let found: Stored[] = []
+  for await (const record of matching(records, where)) {
+    if (found.push(record) >= wanted) break
+    if (found.length >= 2 * limit + PER_REQUEST) found = sorted(model, found, by).slice(0, limit)
   }
-  return [...found.values()]
+  return sorted(model, found, by).slice(0, limit)
+}
+
+export async function idsOf(
+  node: MeshNode,
+  model: Model,
+  where: Where,
+  limit = Infinity,
+): Promise<unknown[]> {
+  const ids: unknown[] = []
+  for await (const { fields } of matching(candidates(node, model, where, limit), where))
+    if (ids.push(fields['id']) >= limit) break
+  return ids
 }
 
 export async function count(node: MeshNode, model: Model, where: Where): Promise<number> {
   const [first] = where
   if (first === undefined) return sizeOf(node, model, everything(model))
   const isExact =
-    where.length === 1 && first.operator === 'eq' && first.mode !== 'insensitive' && isIndexed(first)
-  return isExact ? sizeOf(node, model, rangesOf(model, first)) : (await find(node, model, where)).length
+    where.length === 1 &&
+    first.operator === 'eq' &&
+    first.mode !== 'insensitive' &&
+    isIndexed(await withoutFallback(node, model, first))
+  return isExact ? sizeOf(node, model, rangesOf(model, first)) : (await idsOf(node, model, where)).length
+}
+
+/**
+ * The references to a model from the records of plugins that this process lacks. While a release with organizations is rolled
+ * out, for example, an older server must delete a user's memberships, too. The index keeps these counts, so no record is read.
+ */
+export async function unknownChildren(node: MeshNode, parent: Model): Promise<Reference[]> {
+  if (parent.expires) return []
+  const index = node.index(AuthRecord, 'references').with(PATIENT)
+  const { rows } = await index.counts({ prefix: [parent.name], limit: PER_REQUEST })
+  return rows.flatMap(({ prefix }) => {
+    const [name, field, target, onDelete] = JSON.parse(String(prefix[1]))
+    return parent.known.includes(name)
+      ? []
+      : [{ child: unknownModel(name, parent.known), field, parent, target, onDelete }]
+  })
 }
 
 /** The actors that meet an equality. This reads no states, so it works in a transaction of the mesh. */
