@@ -5,10 +5,12 @@
 //   shard whose hand-over does not reach the head gets no new owner.
 // - [bounded-drain] A shard's actors leave together, once no call runs (drain.ts). Calls that outlast `PATIENCE_MS` are
 //   interrupted, and run again at the next owner.
+// - [no-wait-for-ownerless] A shard does not wait for a call that needs an actor which no peer can run. When the last host
+//   leaves, its idle shards go first, and to nobody. A call to one of them would hold up the leave until its deadline.
 // - [few-shards-at-a-time] Shards with many awake actors take turns, and serve until theirs has come. By then, the replicas
 //   have inventoried the open journal, so the next owner finds each actor at once.
 
-import { isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import { type ActorKey, isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
 import { awaitsOlderClass, downgradeTarget } from '../../../mesh/registry/migrations.ts'
 import type { ShardEntry, ShardEpoch } from '../../../mesh/registry/types.ts'
@@ -16,6 +18,7 @@ import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
 import { Batches } from '../../scheduling/command-batches.ts'
 import type { Departure } from '../activation/activation.ts'
 import { Drain, LONG_CALL_MS, tenureKey } from '../activation/drain.ts'
+import type { Job } from '../activation/jobs.ts'
 import { FIRST_DUE } from '../storage/inventory/cold-segment-inventory.ts'
 import { DUE } from '../storage/inventory/journal-requests.ts'
 import type { HostParts } from './residents.ts'
@@ -181,7 +184,7 @@ export class HandOvers {
       const runs = awake.flatMap(({ jobs, info }) =>
         jobs
           .running()
-          .filter(({ awaitsMove }) => !awaitsMove)
+          .filter((job) => !job.awaitsMove && !this.#needsOwnerless(job))
           .filter(
             ({ frame, runsSince }) => !info.readOnly.has(frame.method) || drain.leftForRead(runsSince!) > 0,
           )
@@ -206,9 +209,24 @@ export class HandOvers {
     const [actor] = residents.awakeIn(shard)
     if (!actor?.jobs.running().length) return false
     void actor.leave(departure)
-    while (actor.live && clock.now() < (this.deadline ?? Number.POSITIVE_INFINITY))
+    while (actor.live && clock.now() < (this.deadline ?? Number.POSITIVE_INFINITY)) {
+      const runs = actor.jobs.running()
+      if (runs.length > 0 && runs.every((job) => this.#needsOwnerless(job))) return false
       await sleep(clock, LOOK_MS)
+    }
     return actor.live !== undefined
+  }
+
+  /** [no-wait-for-ownerless], also by way of other actors here. Only a leaving peer is in such a hurry. */
+  #needsOwnerless({ waits }: Job, seen = new Set<ActorKey>()): boolean {
+    const { residents, mesh } = this.#init
+    if (this.deadline === undefined || waits === undefined) return false
+    return waits.actors.some((actor) => {
+      if (seen.has(actor)) return false
+      seen.add(actor)
+      const runs = residents.awake.get(actor)?.jobs.running() ?? []
+      return mesh.whyNoOwner(actor) !== '' || runs.some((job) => this.#needsOwnerless(job, seen))
+    })
   }
 
   /** [downgrade-is-final]. The version that the shard needs once its actors have left, if that is an older one. */

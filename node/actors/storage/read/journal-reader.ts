@@ -3,6 +3,8 @@
 // time: their requests go together, and each block comes once.
 //
 // - [read-only-committed] Only blocks below the length in the registry are read, wherever they come from.
+// - [ask-who-stays] A replica that is leaving is asked after those that stay. New owners read just when the old one goes, and
+//   it stops answering before its links end. If its network goes with it, they never do.
 
 import type { NameBlocks } from '../../../../checkpoint/archive/stored-log.ts'
 import { isError } from '../../../../checkpoint/realms.ts'
@@ -290,8 +292,9 @@ export class JournalReader {
     const live = this.#mesh.members().filter(({ liveness }) => liveness === 'alive')
     const reach = new Reach(live)
     const connected = new Set(live.flatMap((member) => (member.connected ? member.peer : [])))
+    const mayBeGone = (peer: PeerId) => peer === lostWriter || registry?.peers.get(peer)?.leaving // [ask-who-stays]
     const distance = (peer: PeerId): number => {
-      if (connected.has(peer) && !reach.areApart(self, peer)) return peer === lostWriter ? 1 : 0
+      if (connected.has(peer) && !reach.areApart(self, peer)) return mayBeGone(peer) ? 1 : 0
       return live.some((member) => member.peer === peer) ? 2 : 3
     }
     return peers.sort((a, b) => distance(a) - distance(b))
