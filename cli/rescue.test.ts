@@ -1,16 +1,23 @@
 // `mesh rescue` with real processes whose disks are lost for good.
 
 import { expect, onTestFinished, test } from 'vitest'
+import type { ActorStatus } from '../node/api/status.ts'
 import { createTestnet } from '../testnet/testnet.ts'
 import { answering, groupOf } from '../testnet/view.ts'
 import { cli } from './test-support/run-cli.ts'
 
 const NAMES = Array.from({ length: 8 }, (_, i) => `ledger-${i}`)
+const PINNED = ['Spared', 'Stranded', 'Vanished']
 
 test('mesh rescue: three of five peers are gone for good, and the other two continue', async () => {
-  const net = await createTestnet(5, { teardown: onTestFinished, peer: () => ({ control: true }) })
+  const net = await createTestnet(5, {
+    teardown: onTestFinished,
+    actors: new URL('./test-support/pinned-actors.ts', import.meta.url).href,
+    peer: (index) => ({ control: true, labels: { at: `peer-${index}` } }),
+  })
   const add = (name: string, token: string) => net.call(0, 'Ledger', name, 'add', [token], 60_000)
   const on = (index: number, ...argv: string[]) => cli([...argv, '--data-dir', net.peer(index).dir])
+  for (const type of PINNED) await net.call(0, type, 'pinned', 'add', ['before'], 60_000)
   for (const name of NAMES) await add(name, 'before')
   const refused = await on(0, 'rescue', '--accept-loss')
   expect(refused.code).toBe(1)
@@ -27,11 +34,18 @@ test('mesh rescue: three of five peers are gone for good, and the other two cont
     async () => (await on(1, 'status')).out.includes('"mesh rescue" on one peer says what can be saved'),
     20_000,
   )
-  // Placement is by chance, and an actor that has lost all its replicas cannot be named. So the list may have gaps.
+  // An actor that has lost all its replicas cannot be named. For the other ledgers, chance decides that.
+  const actors: ActorStatus[] = JSON.parse((await on(1, 'actors', '--json')).out)
+  expect(
+    actors.filter(({ name }) => name === 'pinned').map(({ type, peer, cause }) => [type, peer?.name, cause]),
+  ).toEqual([
+    ['Spared', 'peer-0', undefined],
+    ['Stranded', 'peer-2', expect.stringContaining('peer-2 is lost, and so is the majority of the registry')],
+  ])
   const listed = await on(1, 'actors')
   expect(listed.err).toContain('actors may be missing')
-  const onLostHosts = listed.out.match(/running +peer-[234] /g) ?? []
-  expect(listed.out.match(/the majority of the registry/g) ?? []).toHaveLength(onLostHosts.length)
+  const onLostHosts = actors.filter(({ peer }) => /[234]$/.test(peer?.name ?? ''))
+  expect(listed.out.match(/the majority of the registry/g)).toHaveLength(onLostHosts.length)
   const asked = await on(0, 'rescue')
   expect(asked.err).toBe('')
   expect(asked.code).toBe(2)
@@ -44,7 +58,8 @@ test('mesh rescue: three of five peers are gone for good, and the other two cont
   await net.waitUntil('both are admitted', (views) =>
     answering(views).every(({ seen }) => seen.status.admitted && seen.status.generation === 1),
   )
-  const reports = (await on(1, 'reports', '--all')).out
+  const reports = (await on(1, 'reports', '--all')).out.replaceAll('\n    ', ' ') // one line for each shard
+  expect(reports).toMatch(/Vanished shard .*: lost, .*possible loss: 0 of 2 replicas/)
   for (const name of NAMES) {
     const tokens = (await net.call(1, 'Ledger', name, 'tokens', [], 60_000)) as string[]
     // The report names every loss, and nothing else.
@@ -62,6 +77,8 @@ test('mesh rescue: three of five peers are gone for good, and the other two cont
     answering(views).every(({ seen }) => seen.status.admitted && seen.status.generation === 1),
   )
   await add('ledger-0', 'together')
+  for (const type of ['Spared', 'Stranded'])
+    expect(await net.call(0, type, 'pinned', 'tokens', [], 60_000), type).toEqual(['before'])
 })
 
 test('mesh rescue <peer>: a lost peer has one replica left, and its actors continue from that', async () => {
