@@ -37,7 +37,7 @@ The commands below are for a testnet that stays in the background: "mesh testnet
         '--seconds <n>',
         'duration of the load in seconds, without the recoveries',
         counted('--seconds', 1, 3600),
-        20,
+        8,
       )
       .option('--rate <n>', 'calls per second, all peers together', counted('--rate', 1, 100_000), 250)
   },

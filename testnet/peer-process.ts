@@ -188,7 +188,7 @@ process.on('message', (request: PeerRequest) => {
     )
     .catch((error: unknown) => send({ kind: 'failure', id: request.id, error: errorToWire(error) }))
 })
-// Flushes NODE_COMPILE_CACHE, if set. Node.js does this only when a process ends by itself. Peers are killed,
+// Writes the compile cache. Node.js does this only when a process ends by itself. Peers are killed,
 // and the next ones are about to load the same code.
 flushCompileCache()
 surviveFullDisk()

@@ -11,6 +11,7 @@ import { entryUrl } from '../node/entries.ts'
 import { ControlError } from '../node/ops/control/wire.ts'
 import { IN_A_BUNDLE } from '../node/peer/platform/system.ts'
 import type { OperationEvent } from './chaos/workload.ts'
+import { compileCache } from './compile-cache.ts'
 import {
   type LoadReport,
   notForIpc,
@@ -104,6 +105,7 @@ export class Peer {
     const child = fork(PROGRAM, [], {
       execPath: execPath!,
       execArgv,
+      env: { ...process.env, NODE_COMPILE_CACHE: compileCache() },
       serialization: 'advanced',
       windowsHide: true, // In the background, each peer would open a console.
       stdio: ['ignore', log, log, 'ipc'],

@@ -20,6 +20,7 @@ import { refuseOtherRuntimes } from '../node/api/runtimes.ts'
 import { entryUrl } from '../node/entries.ts'
 import { ReservedPorts } from '../node/peer/platform/reserved-ports.ts'
 import type { OperationEvent } from './chaos/workload.ts'
+import { isCompileCacheCold } from './compile-cache.ts'
 import { crowding } from './crowding.ts'
 import { type DeployStep, deploy } from './deploy.ts'
 import { fillDisk } from './disk/full.ts'
@@ -172,7 +173,9 @@ export class Testnet {
   async startAll(): Promise<void> {
     const stopped = this.peers.filter((peer) => peer.state.kind === 'stopped').map((peer) => peer.number)
     const founder = this.#secret === undefined ? stopped.shift() : undefined
+    const isCold = isCompileCacheCold()
     const founded = founder === undefined ? undefined : this.start(founder)
+    if (isCold) await founded
     const starting = stopped.values()
     // In each lane, one peer starts while the process of the next one loads its code.
     const lane = async (): Promise<void> => {

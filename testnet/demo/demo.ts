@@ -13,7 +13,7 @@ export interface DemoOptions {
   readonly actors?: number
   /** Calls per second from all peers together. Default 250. */
   readonly rate?: number
-  /** How long the load runs, without the time for recoveries. Default 20. */
+  /** How long the load runs, without the time for recoveries. Default 8. */
   readonly seconds?: number
   readonly onProgress?: (progress: Progress) => void
   readonly teardown?: (end: () => Promise<void>) => void
@@ -49,6 +49,9 @@ const CALL_TIMEOUT_MS = 30_000
 const RECOVERY_MS = 30_000
 const WHOLE_MS = 15_000
 const PROGRESS_MS = 250
+/** A view costs its peer as much as several calls. Frequent ones would slow down the recovery that they measure. */
+const VIEWS_PAUSE_MS = 1000
+const POLL_MS = 100
 const READS_AT_ONCE = 10
 /** Until a killed peer's copies are restored, mostly the wait for `replicaLostAfterMs`. */
 const USUAL_RECOVERY_MS = 3_000
@@ -66,6 +69,7 @@ class Demo {
   readonly #startedAt = performance.now()
   #net: Testnet | undefined
   #views: readonly PeerView[] = []
+  #nextViewsAt = 0
   #phase = ''
   /** The usual duration of the steps that have not begun, and the usual end of the current one. */
   readonly #plan = { laterMs: 0, stepEndsAt: 0 }
@@ -93,7 +97,7 @@ class Demo {
   }
 
   get #calmMs(): number {
-    return ((this.#options.seconds ?? 20) * 1000) / 4
+    return ((this.#options.seconds ?? 8) * 1000) / 4
   }
 
   #calm(): Promise<void> {
@@ -139,8 +143,8 @@ class Demo {
     const reunited = await this.#bringBack(net)
     await this.#calm()
     this.#enter('ending the load')
-    for (const { number } of net.peers.filter((peer) => peer.state.kind === 'running'))
-      await net.unload(number)
+    const running = net.peers.filter((peer) => peer.state.kind === 'running')
+    await Promise.all(running.map(({ number }) => net.unload(number)))
     const seconds = (performance.now() - loadedAt) / 1000
     this.#enter('reading every actor')
     const ledgers = await this.#readAll(net)
@@ -176,9 +180,12 @@ class Demo {
     const answered = (): boolean => kill.answeredMs.size === lost.length && kill.detectedMs.size > 0
     if (!(await until(answered, RECOVERY_MS))) return
     this.#enter('every lost actor answers; copies are being restored')
+    let asked = witness.number
     const whole = async (): Promise<boolean> => {
-      const [seen] = answering(await net.views()).filter((view) => view.seen.status.isHead)
-      return seen !== undefined && isWhole(seen.seen)
+      const seen = await net.status(asked).catch(() => undefined)
+      if (seen?.status.isHead) return isWhole(seen)
+      asked = net.peers.find((each) => each.peerId === seen?.status.head?.peerId)?.number ?? witness.number
+      return false
     }
     if (await until(whole, WHOLE_MS)) kill.wholeMs = Date.now() - kill.at
     this.#enter('steady load')
@@ -186,11 +193,12 @@ class Demo {
 
   async #bringBack(net: Testnet): Promise<boolean> {
     this.#enter('bringing both back, with their disks')
-    for (const { peer } of this.#tally.kills) {
-      if (net.peer(peer).state.kind !== 'stopped') continue
-      await net.start(peer)
-      await this.#startLoad(net, peer)
-    }
+    await Promise.all(
+      this.#tally.kills.map(async ({ peer }) => {
+        await net.start(peer)
+        await this.#startLoad(net, peer)
+      }),
+    )
     const reunited = await net.settled(RECOVERY_MS).then(
       () => true,
       () => false,
@@ -243,12 +251,17 @@ class Demo {
 
   async #look(): Promise<void> {
     if (this.#options.onProgress === undefined) return
-    if (this.#net !== undefined) this.#views = await this.#net.views()
+    if (this.#net !== undefined && performance.now() >= this.#nextViewsAt) {
+      this.#nextViewsAt = Number.POSITIVE_INFINITY // Requests must not pile up at slow peers.
+      this.#views = await this.#net.views()
+      this.#nextViewsAt = performance.now() + VIEWS_PAUSE_MS
+    }
     this.#reportProgress()
   }
 
   #enter(phase: string): void {
     this.#phase = phase
+    this.#nextViewsAt = 0
     this.#reportProgress()
   }
 
@@ -279,7 +292,7 @@ async function until(holds: () => boolean | Promise<boolean>, timeoutMs: number)
   const deadline = performance.now() + timeoutMs
   while (!(await holds())) {
     if (performance.now() > deadline) return false
-    await sleep(20)
+    await sleep(POLL_MS)
   }
   return true
 }

@@ -3,7 +3,7 @@
 // later process or thread does not load it.
 
 import { hash } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -11,7 +11,7 @@ import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads'
 import type { MemberExpression, ModuleItem, Options } from '@swc/wasm'
 import type { TsConfigJson } from 'get-tsconfig'
 import { PACKAGE_ROOT } from '../../entries.ts'
-import { foldersAbove } from './paths.ts'
+import { cacheFolderFor } from './paths.ts'
 
 export interface Compiled {
   /** With an inline source map. */
@@ -67,11 +67,10 @@ export function compile(source: Source): Compiled {
 
 function throughDisk(source: Source, key: string): Kept {
   const make = (): Kept => ({ key, compiled: transform(source, OF_BUNDLERS) })
-  // Not that of another user, who could put any code there.
-  const project = foldersAbove(source.file).find((folder) => isMine(join(folder, 'node_modules')))
-  if (project === undefined) return make()
+  const folder = cacheFolderFor(source.file)
+  if (folder === undefined) return make()
   // One entry for each file, so that edits do not pile up.
-  const entry = join(project, 'node_modules/.cache/actor-mesh', hash('sha256', source.file))
+  const entry = join(folder, hash('sha256', source.file))
   try {
     const kept: Kept = JSON.parse(readFileSync(entry, 'utf8'))
     if (kept.key === key) return kept
@@ -83,8 +82,6 @@ function throughDisk(source: Source, key: string): Kept {
   } catch {} // On a read-only disk, each start compiles.
   return made
 }
-
-const isMine = (path: string): boolean => existsSync(path) && statSync(path).uid === (process.getuid?.() ?? 0)
 
 /** `globals`: expressions that replace these names in an ES module. */
 export function transform(source: Source, globals: Record<string, string> = {}): Compiled {

@@ -282,16 +282,16 @@ function causeOf(actor: PlacedActor, driver: MeshDriver, runtime: Runtime): stri
 
 /** Why actors on that boot do not answer; empty if no reason is known. */
 function causeOfLost(owner: BootId, driver: MeshDriver): string {
-  const here = new Set(live(driver).map(({ peer }) => peer))
   const peer = peerOfBoot(owner)
+  const isHere = live(driver).some((member) => member.peer === peer)
+  const waiting = driver.recoveries().get(owner)?.waitingFor
+  if (isHere && !waiting) return ''
   const nameOf = knownNames(driver)
   const name = nameOf(peer)
   // This comes first: a head that has lost its majority still remembers recoveries, but cannot finish any.
-  if (!here.has(peer) && missingRegistryReplicas(driver).length > 0)
+  if (!isHere && missingRegistryReplicas(driver).length > 0)
     return `its host ${name} is lost, and so is the majority of the registry. "mesh status" says what to do`
-  const waiting = driver.recoveries().get(owner)?.waitingFor
   if (waiting) return withNames(waiting, nameOf)
-  if (here.has(peer)) return ''
   const head = driver.head()
   return head === undefined || head === driver.self
     ? `its host ${name} is lost and being recovered`
