@@ -31,6 +31,16 @@ const times = <Result>(length: number, work: (n: number) => Promise<Result>): Pr
 const byId = (value: string) => [{ field: 'id', value }]
 const inDays = (days: number): Date => new Date(Date.now() + days * 24 * 3600_000)
 
+test('a transaction of the app can read a user, and does not bring a deleted one back', async () => {
+  const { mesh, auth, internalAdapter } = await start()
+  const { id } = await signUp(auth, 'ada')
+  const ada = mesh.node.actor(AuthUser, id)
+  expect(await mesh.node.transaction(() => ada.get())).toMatchObject({ name: 'ada' })
+  await internalAdapter.deleteUser(id)
+  expect(await mesh.node.transaction(() => ada.get())).toBeUndefined()
+  expect(await mesh.node.hasActor(AuthUser, id)).toBe(false)
+})
+
 /** A node with only what the adapter may use. It adds up the sizes of all ranges that are opened, however early a read stops. */
 function metered(node: MeshNode, meter: { records: number }): MeshNode {
   return {

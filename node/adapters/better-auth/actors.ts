@@ -8,7 +8,7 @@
 // references. So a release with another plugin changes no class, and has no index to build.
 
 import { hash } from 'node:crypto'
-import { Actor, index, type KeyPart, PublicError, snapshot, unique } from '../../index.ts'
+import { Actor, type ActorOptions, index, type KeyPart, PublicError, snapshot, unique } from '../../index.ts'
 import { type Fields, matches, type Patch, patched, type Where } from './conditions.ts'
 
 /** An expired record stays for this long, so that Better Auth can still tell an expired code from a wrong one. */
@@ -67,11 +67,11 @@ export function keyOf(value: unknown): readonly KeyPart[] | undefined {
 export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> {
   static readonly actorName: string = 'AuthRecord'
   /** @internal Reads take the stored state, so an actor is of no use in memory once it was written. */
-  static readonly options = {
+  static readonly options: ActorOptions = {
     readOnly: ['check'],
     idleMs: 30_000,
     retry: { attempts: Number.POSITIVE_INFINITY },
-  } as const
+  }
   static readonly indexes = {
     fields: index<readonly KeyPart[], undefined, Stored>(({ model, fields }) =>
       Object.entries(fields).map(([field, value]) => {
@@ -173,6 +173,13 @@ export interface AuthUserFields {
  */
 export class AuthUser extends AuthRecord<AuthUserFields> {
   static override readonly actorName = 'AuthUser'
+  /** @internal */
+  static override readonly options = { ...AuthRecord.options, readOnly: ['check', 'get'] }
+
+  /** Undefined if there is no such user. In a transaction, it locks the user, who cannot be deleted before that has ended. */
+  get(): AuthUserFields | undefined {
+    return this.state.model === '' ? undefined : this.state.fields
+  }
 }
 
 /** Numbers the records of one model, for `generateId: 'serial'`. */
