@@ -13,19 +13,22 @@ import { CHROMIUM } from '../node/test-support/chromium.ts'
 import {
   addTicket,
   buildTracker,
+  click,
+  createTeam,
   enter,
   freePorts,
   installTracker,
   listOf,
+  newDevice,
   npm,
   PASSWORD,
+  settingsFor,
   startTracker,
   stop,
 } from './test-support/tracker.ts'
 
 /** For a busy machine. */
 const PATIENCE = { timeout: 300_000 }
-const EMAIL = 'first@example.com'
 const soon = <T>(read: () => T) => expect.poll(read, { timeout: 30_000 })
 
 let folder: string
@@ -41,20 +44,20 @@ test('the tracker passes its own tests', PATIENCE, async () => {
 })
 
 test.skipIf(CHROMIUM === undefined)(
-  'from the sign-up to "delete my account", in two tabs',
+  'from the sign-up to "delete my account", with two users',
   PATIENCE,
   async () => {
     await buildTracker(project, join(folder, 'release'))
     const [port] = await freePorts(1)
     const url = `http://127.0.0.1:${port}`
     let log = ''
-    const env = { PORT: String(port), MESH_DATA_DIR: join(folder, 'data') }
+    const env = { ...settingsFor(url), PORT: String(port), MESH_DATA_DIR: join(folder, 'data') }
     const server = startTracker(join(folder, 'release'), env, (text) => (log += text))
     onTestFinished(async ({ task }) => {
       await stop(server, 'SIGKILL')
       if (task.result?.state === 'fail') console.error(log)
     })
-    await soon(async () => (await fetch(`${url}/export`)).url).toBe(`${url}/login`)
+    await soon(async () => (await fetch(`${url}/export`)).status).toBe(401)
 
     const events: unknown[] = []
     await using receiver = createServer(async (request, response) => {
@@ -64,88 +67,91 @@ test.skipIf(CHROMIUM === undefined)(
     await once(receiver.listen(0, '127.0.0.1'), 'listening')
 
     await using browser = await chromium.launch({ executablePath: CHROMIUM!, args: ['--no-sandbox'] })
-    const context = await browser.newContext({ baseURL: url })
+    const [ada, bob, phone] = [
+      await newDevice(browser, url),
+      await newDevice(browser, url),
+      await newDevice(browser, url),
+    ]
     const errors: Error[] = []
-    context.on('weberror', (error) => errors.push(error.error()))
-    const [page, tab] = [await context.newPage(), await context.newPage()]
-    const click = (name: string, where = page) => where.getByRole('button', { name, exact: true }).click()
-    const follow = (name: string) => page.getByRole('link', { name }).click()
-    const isIn = (where: Page) => where.locator('.account.live', { hasText: EMAIL }).waitFor()
-    const refuses = (why: string) => page.getByRole('alert').filter({ hasText: why }).waitFor()
+    for (const page of [ada, bob, phone])
+      page.on('pageerror', (error) => errors.push(error)).on('dialog', (dialog) => dialog.accept('Renamed'))
+    const follow = (page: Page, name: string) => page.getByRole('link', { name }).click()
+    const sees = (page: Page, text: string) => page.locator('main').getByText(text).first().waitFor()
 
-    // The answer to the first sign-up is lost.
-    await page.goto('/')
-    await follow('Create an account')
-    await page.getByRole('button', { name: 'Sign up' }).waitFor()
-    await page.route('**/login?new*', async (route) => {
-      const request = route.request()
-      if (request.method() !== 'POST') return route.continue()
-      await fetch(request.url(), { method: 'POST', headers: request.headers(), body: request.postData() })
-      await route.abort()
-    })
-    await enter(page, 'First@example.com')
-    await refuses('no answer')
-    await page.unrouteAll()
-    await click('Sign up')
-    await isIn(page)
-    expect(await context.cookies()).toMatchObject([{ httpOnly: true, secure: true, sameSite: 'Lax' }])
+    await ada.goto('/')
+    await enter(ada, 'Sign up', 'Ada')
+    const team = await createTeam(ada, 'Engines')
+    expect(await ada.context().cookies()).toMatchObject([{ httpOnly: true, sameSite: 'Lax' }])
+    await follow(ada, 'Settings')
+    await ada.getByLabel('URL').fill(`http://127.0.0.1:${(receiver.address() as AddressInfo).port}`)
+    await click(ada, 'Save')
+    await sees(ada, 'whsec_')
 
-    await follow('Settings')
-    await page.getByLabel('URL').fill(`http://127.0.0.1:${(receiver.address() as AddressInfo).port}`)
-    await click('Save')
-    await page.getByText('whsec_').waitFor()
-    await follow('Tracker')
+    // The invitation survives the sign-up.
+    await bob.goto(await ada.getByLabel('this link').inputValue())
+    await enter(bob, 'Sign up', 'Bob')
+    await click(bob, 'Join')
+    await sees(ada, 'Bob')
 
-    await tab.goto('/')
-    await isIn(tab)
+    await follow(ada, 'Engines')
     const titles = Array.from({ length: 12 }, (_, n) => `Ticket ${12 - n}`)
-    for (const title of titles.toReversed()) await addTicket(page, title)
-    await soon(() => listOf(tab)).toEqual({ titles: titles.slice(0, 10), counts: '12,0' })
-    await click('Older', tab)
-    await soon(() => listOf(tab)).toEqual({ titles: ['Ticket 2', 'Ticket 1'], counts: '12,0' })
-    await tab.getByLabel('Close Ticket 2').click()
-    await soon(() => listOf(tab)).toEqual({ titles: ['Ticket 1'], counts: '11,1' })
-
-    await follow('Ticket 12')
-    await page.getByLabel('Note').fill('A note')
-    await click('Add note')
-    await page.locator('article', { hasText: 'A note' }).waitFor()
-    await click('Close')
-    await click('closed 2', tab)
-    await soon(() => listOf(tab)).toEqual({ titles: ['Ticket 12', 'Ticket 2'], counts: '10,2' })
-    await soon(() => events.length).toBe(14)
+    for (const title of titles.toReversed()) await addTicket(ada, title)
+    await soon(() => listOf(bob)).toEqual({ titles: titles.slice(0, 10), counts: '12,0' })
+    await click(bob, 'Older')
+    await soon(() => listOf(bob)).toEqual({ titles: ['Ticket 2', 'Ticket 1'], counts: '12,0' })
+    await bob.getByLabel('Close Ticket 2').click()
+    await soon(() => listOf(bob)).toEqual({ titles: ['Ticket 1'], counts: '11,1' })
+    await soon(() => events.length).toBe(13)
     expect(events).toContainEqual(expect.objectContaining({ type: 'ticket.closed' }))
 
-    await follow('Settings')
-    const [download] = await Promise.all([page.waitForEvent('download'), follow('Download')])
+    await follow(ada, 'Ada')
+    await ada.getByLabel('Name').fill('Countess')
+    await click(ada, 'Rename')
+    await sees(bob, 'Countess')
+    const [download] = await Promise.all([ada.waitForEvent('download'), follow(ada, 'Download')])
     const lines = (await text(await download.createReadStream())).trim().split('\n')
-    const [profile, ...tickets] = lines.map((line) => JSON.parse(line))
-    expect(profile.email).toBe(EMAIL)
-    expect(tickets.map(({ title }) => title).sort()).toEqual(titles.toSorted())
+    const [{ account }, ...tickets] = lines.map((line) => JSON.parse(line))
+    expect(account.email).toBe('ada@example.com')
+    expect(tickets.map(({ ticket }) => ticket.title).sort()).toEqual(titles.toSorted())
 
-    await click('Sign out')
-    await Promise.all([page.waitForURL('/login'), tab.waitForURL('/login')])
-    await enter(page, EMAIL, 'a wrong password')
-    await refuses('Wrong address or password')
-    await enter(page, EMAIL)
-    await isIn(page)
-    await soon(async () => (await listOf(page)).counts).toBe('10,2')
+    await ada.goto(`/teams/${team}/1`)
+    await follow(bob, 'Ticket 1')
+    await bob.getByLabel('Comment').fill('On it')
+    await click(bob, 'Send')
+    await sees(ada, 'On it')
+    await click(ada, 'Rename')
+    await sees(bob, 'Renamed')
+    await click(ada, 'Delete')
+    await sees(bob, 'does not exist any more')
+    await soon(async () => (await listOf(ada)).counts).toBe('10,1')
 
-    // Another device has a session of its own.
-    const phone = await browser.newPage({ baseURL: url })
-    await phone.goto('/')
-    await enter(phone, EMAIL)
-    await isIn(phone)
-    await follow('Settings')
-    await page.getByLabel('Password').fill(PASSWORD)
-    await click('Delete my account')
-    await Promise.all([page.waitForURL('/login'), phone.waitForURL('/login')])
+    await follow(bob, 'Engines')
+    await addTicket(bob, 'Farewell')
+    await follow(ada, 'Settings')
+    await click(ada, 'Remove')
+    await sees(bob, 'You are not a member')
 
-    await page.goto('/login?new')
-    await enter(page, EMAIL, 'another password')
-    await soon(() => listOf(page)).toEqual({ titles: [], counts: '0,0' })
-    await page.goto(`/tickets/${tickets[0].id}`)
-    await page.getByText('You have no such ticket.').waitFor()
+    const tab = await ada.context().newPage()
+    await tab.goto('/')
+    await sees(tab, 'Engines')
+    await click(ada, 'Sign out')
+    await Promise.all([sees(ada, 'Sign in'), sees(tab, 'Sign in')])
+    await enter(ada, 'Sign in', 'Ada', 'a wrong password')
+    await sees(ada, 'Invalid email or password')
+    await enter(ada, 'Sign in', 'Ada')
+    await follow(ada, 'Engines')
+
+    await phone.goto('/account')
+    await enter(phone, 'Sign in', 'Bob')
+    await phone.getByPlaceholder('Your password').fill(PASSWORD)
+    await click(phone, 'Delete my account')
+    await Promise.all([sees(phone, 'Sign in'), sees(bob, 'Sign in'), sees(ada, 'A former member')])
+    await enter(bob, 'Sign up', 'Bob', 'another password')
+    await sees(bob, 'You are not a member')
+
+    await follow(ada, 'Settings')
+    await click(ada, 'Delete the team')
+    await sees(ada, 'Create a team')
 
     expect(errors).toEqual([])
     expect(await stop(server, 'SIGTERM')).toBe(0)

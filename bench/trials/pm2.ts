@@ -10,7 +10,7 @@ import { cpSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:
 import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { freePorts, npm } from '../../examples/test-support/tracker.ts'
+import { freePorts, npm, settingsFor } from '../../examples/test-support/tracker.ts'
 import { createNode, type NodeStatus } from '../../node/index.ts'
 import { Load, prepare, type Stage, until } from './tracker-load.ts'
 import { type Outcome, round, sleep, type Trial } from './trial.ts'
@@ -18,18 +18,18 @@ import { type Outcome, round, sleep, type Trial } from './trial.ts'
 const PM2 = 'pm2@7.0.4'
 const WORKERS = 2
 const SCRIPTS = ['a', 'b', 'c']
-const NOTES = 60
+const COMMENTS = 60
 const PROBE_EVERY_MS = 20
 
-/** All scripts add their notes to the same ticket. */
+/** All scripts add their comments to the same ticket. */
 const SCRIPT = `import { setTimeout as sleep } from 'node:timers/promises'
 import { startMesh } from 'actor-mesh/server'
 import { app } from '@/mesh'
-import { Ticket } from '@/server/actors'
+import { Ticket } from '@/server/teams'
 
 const mesh = await startMesh(app)
-for (let n = 0; n < ${NOTES}; n++) {
-  await mesh.node.actor(Ticket, 'cron_notes').addNote(process.argv[2] + n)
+for (let n = 0; n < ${COMMENTS}; n++) {
+  await mesh.node.actor(Ticket, 'cron_1').comment({ id: 'cron' }, process.argv[2] + n)
   await sleep(50)
 }
 await mesh.stop()
@@ -42,15 +42,15 @@ export async function pm2(trial: Trial): Promise<Outcome> {
   await load.start(stage)
   const probe = await createNode({ dataDir: site.dataDir, host: false })
   stage.ends.push(() => probe.close())
-  await probe.call('User', 'cron', 'register', ['cron@example.com', ''])
-  await probe.call('Ticket', 'cron_notes', 'open', ['Notes', 'low'])
+  await probe.call('Team', 'cron', 'create', ['cron', 'Scripts'])
+  await probe.call('Team', 'cron', 'openTicket', [{ id: 'cron' }, 'Log', 'low'])
 
   const longestCalls: Record<string, number> = {}
   const phase = async (name: string, event: () => Promise<unknown>): Promise<void> => {
     const isOver = load.phase(name, event).then(() => true)
     while (!(await Promise.race([isOver, sleep(PROBE_EVERY_MS)]))) {
       const began = performance.now()
-      await probe.call('User', 'cron', 'profile', [])
+      await probe.call('Team', 'cron', 'name', [])
       longestCalls[name] = Math.max(longestCalls[name] ?? 0, round(performance.now() - began))
     }
     const [holder] = await site.processes()
@@ -69,13 +69,15 @@ export async function pm2(trial: Trial): Promise<Outcome> {
   await phase('scripts', () => Promise.all(SCRIPTS.map(site.runScript)))
   await load.finish({ withNewIndex: trial.times % 2 === 0 })
 
-  const { notes } = (await probe.call('Ticket', 'cron_notes', 'view', [])) as { notes: { text: string }[] }
+  const { comments } = (await probe.call('Ticket', 'cron_1', 'view', [{ id: 'cron' }])) as {
+    comments: { text: string }[]
+  }
   for (const name of SCRIPTS) {
-    const found = notes.map(({ text }) => text).filter((text) => text.startsWith(name))
-    if (found.length !== NOTES || found.some((text, n) => text !== name + n))
+    const found = comments.map(({ text }) => text).filter((text) => text.startsWith(name))
+    if (found.length !== COMMENTS || found.some((text, n) => text !== name + n))
       load.wrong.push(`script ${name} has left ${found}`)
   }
-  if (new Set(notes.slice(0, NOTES).map(({ text }) => text[0])).size === 1)
+  if (new Set(comments.slice(0, COMMENTS).map(({ text }) => text[0])).size === 1)
     load.wrong.push('the scripts did not overlap')
   const failed = load.phases.flatMap(({ name, repeats }) => (name === 'kill -9' ? [] : repeats)).length
   stage.ok = load.wrong.length === 0 && failed === 0
@@ -120,7 +122,10 @@ async function startSite({ folder, ends }: Stage) {
     release,
     deploy,
     runScript: (name: string) =>
-      node(['--import', 'actor-mesh/register', 'script.ts', name], { MESH_DATA_DIR: dataDir }),
+      node(['--import', 'actor-mesh/register', 'script.ts', name], {
+        ...settingsFor(`http://127.0.0.1:${port}`),
+        MESH_DATA_DIR: dataDir,
+      }),
     /** The holder comes first. */
     async processes() {
       const { stdout } = await node(['node_modules/.bin/mesh', 'status', '--json'], {
@@ -143,11 +148,10 @@ const ecosystem = (folder: string, port: number): string => `module.exports = {
     disable_source_map_support: true,
     pmx: false,
     env: {
-      HOSTNAME: '127.0.0.1',
+      ...${JSON.stringify(settingsFor(`http://127.0.0.1:${port}`))},
       PORT: ${port},
       MESH_DATA_DIR: '${folder}/data',
       MESH_RELEASE: process.env.MESH_RELEASE,
-      WEBHOOKS_ALLOW_PRIVATE: '1',
     },
   }],
 }

@@ -70,19 +70,20 @@ async function writeWords(): Promise<unknown> {
   )
 }
 
-/** By connection: how often its ticket has changed. */
-const changes: number[] = []
+/** By connection: the number of its ticket, and how often its tickets have changed. */
+const tickets: { number: number; changes: number }[] = []
+let opened = 0
 
 /** Each change starts a workflow, whose webhook fails and is retried. */
 async function toggleTicket(n: number): Promise<unknown> {
-  const { id, cookie } = accounts.workflows
-  const done = changes[n] ?? 0
-  const ticket = `Ticket/${id}_${n}-${Math.floor(done / 50)}`
+  const { team, cookie } = accounts.workflows
+  const { number = 0, changes = 0 } = tickets[n] ?? {}
+  const isNew = changes % 50 === 0
   await sleep(POLITE_MS)
-  const status = await (done % 50 === 0
-    ? post(`${ticket}/open`, ['again', 'low'], as(cookie))
-    : post(`${ticket}/setStatus`, [done % 2 === 0 ? 'open' : 'closed'], as(cookie)))
-  if (status === 200) changes[n] = done + 1
+  const status = await (isNew
+    ? post(`Team/${team}/openTicket`, ['again', 'low'], as(cookie))
+    : post(`Ticket/${team}_${number}/setStatus`, [changes % 2 === 0 ? 'open' : 'closed'], as(cookie)))
+  if (status === 200) tickets[n] = { number: isNew ? ++opened : number, changes: changes + 1 }
   else await sleep(2000) // So its processor time is that of workflows, and not that of refusals.
   return status
 }
@@ -123,7 +124,10 @@ const ATTACKS: Record<string, readonly [connections: number, attempt: (n: number
   actors: [4, () => post(`Room/${randomUUID()}/say`, ['new'])],
   checks: [4, () => post('Room/private/last', [1])],
   prototypes: [2, () => post('Room/room-1/mark', ['constructor', 'keys'])],
-  logins: [4, () => post('Room/full/last', [1], as(`session=${randomUUID()}.${'x'.repeat(43)}`))],
+  logins: [
+    4,
+    () => post('Room/full/last', [1], as(`better-auth.session_token=${randomUUID()}.${'x'.repeat(43)}%3D`)),
+  ],
   strangers: [700, () => sleep((Math.random() * SOCKET_MS) / 2).then(() => connect())],
   rows: [8, writeWords],
   workflows: [8, toggleTicket],
@@ -135,9 +139,9 @@ export async function attack(given: { url: string; only: string; accounts: typeo
   ;({ url, accounts } = given)
   const failing = createServer((_, response) => response.writeHead(500).end())
   await once(failing.listen(0, '127.0.0.1'), 'listening')
-  const { id, cookie } = accounts.workflows
+  const { team, cookie } = accounts.workflows
   await post(
-    `User/${id}/setWebhook`,
+    `Team/${team}/setWebhook`,
     [`http://127.0.0.1:${(failing.address() as AddressInfo).port}`],
     as(cookie),
   )

@@ -1,16 +1,19 @@
 // The jobs of a peer in the trial rude-user: the tracker, with a public chat and searchable notes that were written without
 // a thought of attackers.
 
-import { hash, randomBytes, randomUUID } from 'node:crypto'
+import { randomBytes, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { fileURLToPath } from 'node:url'
+import type { Auth } from 'better-auth'
+import { makeSignature } from 'better-auth/crypto'
 import { pino } from 'pino'
 import { z } from 'zod'
+import { importModule } from '../../node/actors/loader/import-module.ts'
 import { AppSource } from '../../node/adapters/app-source.ts'
 import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../../node/index.ts'
-import { createGateway, type GatewayOptions, USER } from '../../node/web/http/index.ts'
+import { createGateway, type Gateway, type GatewayOptions, USER } from '../../node/web/http/index.ts'
 import { sleep } from './trial.ts'
 
 class Room extends Actor {
@@ -49,9 +52,8 @@ class Note extends Actor {
 
 const text = z.string().max(2000)
 
-const app = await new AppSource(
-  fileURLToPath(new URL('../../examples/tracker/mesh.ts', import.meta.url)),
-).load()
+const TRACKER = new URL('../../examples/tracker/', import.meta.url)
+const app = await new AppSource(fileURLToPath(`${TRACKER}mesh.ts`)).load()
 const ofTracker = app.gateway as GatewayOptions
 
 /** Outside of a browser, a WebSocket has no cookies. So the token stands for one. */
@@ -79,20 +81,28 @@ const gateway: GatewayOptions = {
 export interface Account {
   readonly id: string
   readonly cookie: string
+  readonly team: string
 }
 
 let node: MeshNode
+let served: Gateway
+let auth: Auth
 const losses: string[] = []
 let peakBytes = 0
 let sampled = process.cpuUsage()
 
 export async function start(options: Omit<NodeOptions, 'actors'>): Promise<void> {
   process.env['WEBHOOKS_ALLOW_PRIVATE'] = '1'
+  process.env['BETTER_AUTH_URL'] = 'http://127.0.0.1'
+  process.env['BETTER_AUTH_SECRET'] = randomBytes(32).toString('hex')
+  // The app's own login would ask Next.js for the peer.
+  const { createAuth } = (await importModule(`${TRACKER}server/auth.ts`)).exports
+  auth = (createAuth as (peer: () => object) => Auth)(() => ({ node, gateway: served }))
   node = await createNode({
     keep: true,
     logger: pino({ level: 'error' }), // Each failed webhook is a warning.
     ...options,
-    services: app.services!,
+    services: { ...(app.services as () => object)(), auth },
     actors: { ...app.actors, Room, Note },
   })
   node.on('peer:lost', ({ name }) => losses.push(`${options.name} lost ${name}`))
@@ -106,10 +116,13 @@ export const invite = (): Promise<string> => node.invite()
 
 /** Without a password, whose hash would take most of the trial's time. */
 export async function signUp(): Promise<Account> {
-  const [id, token] = [randomUUID(), randomBytes(32).toString('base64url')]
-  await node.call('User', id, 'register', [`${id}@example.com`, ''])
-  await node.call('User', id, 'startSession', [hash('sha256', token)])
-  return { id, cookie: `session=${id}.${token}` }
+  const { internalAdapter, authCookies, secret } = await auth.$context
+  const person = { name: 'Somebody', email: `${randomUUID()}@example.com` }
+  const { id } = await internalAdapter.createUser(person, { method: 'trial' })
+  const { token } = (await internalAdapter.createSession(id))!
+  const signed = encodeURIComponent(`${token}.${await makeSignature(token, secret)}`)
+  const team = (await node.call('Person', id, 'createTeam', ['A team'])) as string
+  return { id, team, cookie: `${authCookies.sessionToken.name}=${signed}` }
 }
 
 /** Resolves with the gateway's URL. The attacker begins with a full room and a full budget. */
@@ -117,7 +130,8 @@ export async function serve(): Promise<string> {
   while (node.status().registryReplicas < 3) await sleep(50)
   for (let n = 0; n < 200; n++) await node.actor(Room, 'full').say({ id: 'rude' }, `${n}`.padEnd(2000, '<'))
   const server = createServer()
-  createGateway(node, gateway).attach(server)
+  served = createGateway(node, gateway)
+  served.attach(server)
   await once(server.listen(0, '127.0.0.1'), 'listening')
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}/mesh`
 }

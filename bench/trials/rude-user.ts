@@ -81,24 +81,25 @@ interface TrackerClient {
   actor(
     type: string,
     name: string,
-  ): { with(options: object): Record<'open' | 'addNote' | 'setStatus', (...args: string[]) => Promise<void>> }
-  list(name: string, status: string): { watch(options: object): { subscribe(listener: () => void): void } }
+  ): {
+    with(
+      options: object,
+    ): Record<'openTicket' | 'comment' | 'setStatus', (...args: string[]) => Promise<string>>
+    watch: { tickets(status: string): { subscribe(listener: () => void): void } }
+  }
   close(): void
 }
 
 /** Each user watches a list. Nobody waits for an answer before the next change, so a stall counts for all that it delays. */
 async function usersAt(url: string, accounts: readonly Account[], trial: Trial) {
   const tickets = await Promise.all(
-    accounts.map(async ({ id, cookie }) => {
+    accounts.map(async ({ team: id, cookie }) => {
       const client = createClient({ url, token: cookie }) as unknown as TrackerClient
       trial.teardown(async () => client.close())
-      const ticket = client.actor('Ticket', `${id}_first`).with({ timeoutMs: 10_000 })
-      await ticket.open('Buy milk', 'normal')
-      client
-        .list('tickets', 'open')
-        .watch({ limit: 10 })
-        .subscribe(() => {})
-      return ticket
+      const team = client.actor('Team', id)
+      const ticket = await team.with({}).openTicket('Buy milk', 'normal')
+      team.watch.tickets('open').subscribe(() => {})
+      return client.actor('Ticket', ticket).with({ timeoutMs: 10_000 })
     }),
   )
   return async (forMs: number) => {
@@ -111,7 +112,7 @@ async function usersAt(url: string, accounts: readonly Account[], trial: Trial) 
       const since = performance.now()
       const dice = Math.random()
       await (dice < 0.7
-        ? ticket.addNote(`a note at ${since}`)
+        ? ticket.comment(`a comment at ${since}`)
         : ticket.setStatus(dice < 0.85 ? 'open' : 'closed'))
       times.push(performance.now() - since)
       slowest[second] = Math.max(slowest[second]!, round(times.at(-1)!))

@@ -1,9 +1,10 @@
 // Two releases of the tracker and its users, for the trials that deploy it.
 //
-// Each user does one thing after the other, and writes it into a ledger when it is acknowledged. So the ledger says exactly
-// what all lists must show. The first user also has a browser, whose page is compared after each step and never reloaded.
+// Each user has a team, does one thing after the other in it, and writes that into a ledger when it is acknowledged. So the
+// ledger says exactly what all lists must show. The comments come from the next user, who is a member, too.
+// The first user also has a browser, whose page is compared after each step and never reloaded.
 
-import { randomBytes, randomInt, randomUUID } from 'node:crypto'
+import { randomInt, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { cpSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -16,10 +17,12 @@ import { type Browser, chromium, type Page } from 'playwright-core'
 import {
   addTicket,
   buildTracker,
+  createTeam,
   edit,
   enter,
   installTracker,
   listOf,
+  newDevice,
 } from '../../examples/test-support/tracker.ts'
 import { CHROMIUM } from '../../node/test-support/chromium.ts'
 import { round, sleep, spread, type Trial } from './trial.ts'
@@ -33,13 +36,14 @@ interface Ticket {
   readonly id: string
   readonly title: string
   readonly priority: string
-  readonly notes: string[]
+  readonly comments: string[]
   status: string
 }
 
 interface User {
   readonly id: string
   readonly cookie: string
+  readonly team: string
   /** The ledger, in the order of the lists: the latest change of status comes first. */
   tickets: Ticket[]
 }
@@ -82,23 +86,25 @@ export async function prepare({ say, teardown }: Trial): Promise<Stage> {
 /** The second has a new index with its list, and another text in its page. */
 async function buildReleases(folder: string): Promise<void> {
   const project = await installTracker(folder)
-  // The IDs of server actions follow from this key.
-  const env = { NEXT_SERVER_ACTIONS_ENCRYPTION_KEY: randomBytes(32).toString('base64') }
-  await buildTracker(project, join(folder, 'first'), env)
+  const [teams, mesh] = [join(project, 'server/teams.ts'), join(project, 'mesh.ts')]
+  // These users work much faster than people.
+  edit(teams, 'QUOTA = 250', 'QUOTA = 100_000')
+  edit(mesh, 'defineGateway({', 'defineGateway({ budget: { callMsPerSecond: 250, watchMsPerSecond: 250 },')
+  await buildTracker(project, join(folder, 'first'))
   edit(
-    join(project, 'server/actors.ts'),
-    'byOwner: index(',
-    'byPriority: index((s: TicketState, name) => ({ key: [ownerOf(name), s.priority, s.since] })), byOwner: index(',
+    teams,
+    'byTeam: index(',
+    'byPriority: index((s: TicketState) => ({ key: [s.user, s.priority, s.since] })), byTeam: index(',
   )
   edit(
-    join(project, 'mesh.ts'),
-    'tickets: exposeIndex(',
-    `byPriority: exposeIndex(Ticket, 'byPriority', {
+    mesh,
+    'actors: (expose)',
+    `lists: (exposeIndex) => ({ byPriority: exposeIndex(Ticket, 'byPriority', {
       args: [z.enum(PRIORITIES)], range: (user, priority) => ({ prefix: [user.id, priority], reverse: true }),
-    }), tickets: exposeIndex(`,
+    }) }), actors: (expose)`,
   )
-  edit(join(project, 'app/(private)/tickets.tsx'), 'What needs doing?', 'What is next?')
-  await buildTracker(project, join(folder, 'second'), env)
+  edit(join(project, 'app/teams/[team]/page.tsx'), 'What needs doing?', 'What is next?')
+  await buildTracker(project, join(folder, 'second'))
   // A page of one release may ask an instance of the other for its scripts. So those of both are served.
   for (const release of ['first', 'second'])
     cpSync(join(folder, release, '.next/static'), join(folder, 'static'), { recursive: true })
@@ -152,20 +158,26 @@ export class Load {
     ends.push(() => receiver.close())
 
     for (let n = 0; n < USERS; n++) {
-      const page = await browser.newPage()
-      await page.goto(`${this.#url}/login?new`)
-      await enter(page, `user-${n}@example.com`)
-      await page.locator('.account.live').waitFor()
+      const page = await newDevice(browser, this.#url)
+      await page.goto('/')
+      await enter(page, 'Sign up', `user-${n}`)
+      const team = await createTeam(page, `Team ${n}`)
       const { name, value } = (await page.context().cookies())[0]!
-      const user = { id: value.split('.')[0]!, cookie: `${name}=${value}`, tickets: [] }
+      const session = await (await page.request.get('/api/auth/get-session')).json()
+      const user = { id: session.user.id, cookie: `${name}=${value}`, team, tickets: [] }
       this.users.push(user)
       await this.#call(
         user,
-        `User/${user.id}/setWebhook`,
+        `Team/${team}/setWebhook`,
         `http://127.0.0.1:${(receiver.address() as AddressInfo).port}`,
       )
       if (n === 0) this.#page = page
       else await page.close()
+    }
+    for (const user of this.users) {
+      const { invitation } = await this.#read(user, `Team/${user.team}/view`)
+      const mate = this.#mateOf(user)
+      await this.#call(mate, `Person/${mate.id}/join`, user.team, invitation)
     }
     this.#page.on('load', () => this.wrong.push('the page was reloaded'))
     this.#page.on('response', (response) => {
@@ -228,15 +240,18 @@ export class Load {
   async compare({ withNewIndex }: { withNewIndex: boolean }): Promise<void> {
     for (const user of this.users)
       await this.#inTurn(user, async () => {
-        for (const status of STATUSES) await this.#compareList(user, 'tickets', 'status', status)
-        for (const priority of withNewIndex ? PRIORITIES : [])
-          await this.#compareList(user, 'byPriority', 'priority', priority)
+        for (const status of STATUSES) await this.#compareList(user, status)
+        for (const priority of withNewIndex ? PRIORITIES : []) await this.#compareNewList(user, priority)
         const [, ...lines] = (await this.#request(user, '/export')).trim().split('\n')
         const exported = lines
-          .map((line) => JSON.parse(line))
-          .map(({ since: _, notes, ...rest }) => ({
-            ...rest,
-            notes: notes.map(({ text }: { text: string }) => text),
+          .map((line) => JSON.parse(line).ticket)
+          .filter((ticket) => ticket?.id.startsWith(user.team))
+          .map(({ id, title, priority, status, comments }) => ({
+            id,
+            title,
+            priority,
+            status,
+            comments: comments.map(({ text }: { text: string }) => text),
           }))
         this.#expect(
           'an export',
@@ -274,10 +289,10 @@ export class Load {
       user.tickets = [ticket, ...user.tickets.filter((other) => other !== ticket)]
       this.events.push(`ticket.${status === 'open' ? 'reopened' : 'closed'} ${ticket.id}`)
     } else if (dice < 15) {
-      const note = randomUUID() // Unlike the other writes, a note that ran twice would show.
-      await this.#call(user, `Ticket/${ticket.id}/addNote`, note)
-      ticket.notes.push(note)
-    } else if (dice < 19) return this.#compareList(user, 'tickets', 'status', ticket.status)
+      const text = randomUUID()
+      await this.#call(this.#mateOf(user), `Ticket/${ticket.id}/comment`, text)
+      ticket.comments.push(text)
+    } else if (dice < 19) return this.#compareList(user, ticket.status)
     else {
       const scripts = (await this.#request(user, '/')).match(/\/_next\/static\/[^"\\]+\.js/g)!
       return void (await this.#request(user, scripts.at(-1)!))
@@ -288,14 +303,10 @@ export class Load {
 
   async #open(user: User, byBrowser: boolean): Promise<void> {
     const [title, priority] = [`Ticket ${user.tickets.length}`, PRIORITIES[randomInt(3)]!]
-    let id = `${user.id}_${randomUUID()}`
-    if (byBrowser) {
-      await addTicket(this.#page, title, priority)
-      id = (await this.#page.getByRole('link', { name: title, exact: true }).getAttribute('href'))!.split(
-        '/',
-      )[2]!
-    } else await this.#call(user, `Ticket/${id}/open`, title, priority)
-    user.tickets.unshift({ id, title, priority, status: 'open', notes: [] })
+    const id = `${user.team}_${user.tickets.length + 1}`
+    if (byBrowser) await addTicket(this.#page, title, priority)
+    else await this.#call(user, `Team/${user.team}/openTicket`, title, priority)
+    user.tickets.unshift({ id, title, priority, status: 'open', comments: [] })
     this.events.push(`ticket.opened ${id}`)
   }
 
@@ -313,24 +324,41 @@ export class Load {
     return performance.now() - began
   }
 
-  async #compareList(user: User, list: string, field: keyof Ticket, value: string): Promise<void> {
-    const read = async (what: string, ...args: unknown[]) =>
-      JSON.parse(
-        await this.#request(
-          user,
-          `/mesh/lists/${list}/${what}?args=${encodeURIComponent(JSON.stringify(args))}`,
-        ),
-      )
-    const names: string[] = []
+  async #compareList(user: User, status: string): Promise<void> {
+    const expected = having(user, 'status', status).map(({ id }) => id)
+    const ids: string[] = []
     let after: string | undefined
     do {
-      const { rows, next } = await read('page', { limit: 100, after }, value)
-      names.push(...rows.map(({ name }: { name: string }) => name))
-      after = next ?? undefined
+      const page = await this.#read(user, `Team/${user.team}/tickets`, status, after)
+      this.#expect(`the count of ${status} tickets`, page[status], expected.length)
+      ids.push(...page.tickets.map(({ id }: Ticket) => id))
+      after = page.next
     } while (after)
-    const expected = having(user, field, value).map(({ id }) => id)
-    this.#expect(`the list of ${value} tickets`, names, expected)
-    this.#expect(`the count of ${value} tickets`, await read('count', value), expected.length)
+    this.#expect(`the list of ${status} tickets`, ids, expected)
+  }
+
+  async #compareNewList(user: User, priority: string): Promise<void> {
+    const expected = having(user, 'priority', priority).map(({ id }) => id)
+    const ids: string[] = []
+    let after: string | undefined
+    do {
+      const { rows, next } = await this.#read(user, 'lists/byPriority/page', { limit: 100, after }, priority)
+      ids.push(...rows.map(({ name }: { name: string }) => name))
+      after = next
+    } while (after)
+    this.#expect(`the list of ${priority} tickets`, ids, expected)
+    const count = await this.#read(user, 'lists/byPriority/count', priority)
+    this.#expect(`the count of ${priority} tickets`, count, expected.length)
+  }
+
+  #mateOf(user: User): User {
+    return this.users[(this.users.indexOf(user) + 1) % USERS]!
+  }
+
+  async #read(user: User, path: string, ...args: unknown[]) {
+    return JSON.parse(
+      await this.#request(user, `/mesh/${path}?args=${encodeURIComponent(JSON.stringify(args))}`),
+    )
   }
 
   #expect(what: string, found: unknown, expected: unknown): void {

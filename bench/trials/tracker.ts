@@ -6,7 +6,14 @@ import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { enter, freePorts, startTracker, stop } from '../../examples/test-support/tracker.ts'
+import {
+  enter,
+  freePorts,
+  newDevice,
+  settingsFor,
+  startTracker,
+  stop,
+} from '../../examples/test-support/tracker.ts'
 import { Load, prepare, until } from './tracker-load.ts'
 import { type Outcome, sleep, type Trial } from './trial.ts'
 
@@ -19,11 +26,11 @@ export async function tracker(trial: Trial): Promise<Outcome> {
 
   const exitCodes: (number | null)[] = []
   const deploy = async (release: string): Promise<void> => {
-    // A form of the former release must still find its server action.
-    const visitor = await browser.newPage()
-    await visitor.goto(`${site.url}/login?new`, { waitUntil: 'networkidle' })
+    // A page of the former release must still work.
+    const visitor = await newDevice(browser, site.url)
+    await visitor.goto('/', { waitUntil: 'networkidle' })
     for (const n of [0, 1, 2]) exitCodes.push(await site.replace(n, 'SIGTERM', release))
-    await enter(visitor, `visitor-of-${release}@example.com`)
+    await enter(visitor, 'Sign up', `visitor-of-${release}`)
     await visitor.locator('.account.live').waitFor()
     await visitor.close()
   }
@@ -50,6 +57,7 @@ async function startSite(folder: string, ends: (() => unknown)[]) {
   const secret = randomBytes(32).toString('hex')
   const start = (n: number, release: string) => {
     const env = {
+      ...settingsFor(`http://127.0.0.1:${front}`),
       PORT: String(web[n]),
       MESH_DATA_DIR: join(folder, `data-${n}`),
       MESH_NAME: `instance-${n}`,
@@ -71,7 +79,7 @@ async function startSite(folder: string, ends: (() => unknown)[]) {
   ends.push(() => stop(nginx, 'SIGTERM'))
 
   const ready = async (): Promise<void> => {
-    const urls = [...health.map((port) => `${port}/readyz`), ...web.map((port) => `${port}/login`)]
+    const urls = [...health.map((port) => `${port}/readyz`), ...web.map((port) => `${port}/`)]
     for (const url of urls)
       await until(url, () =>
         fetch(`http://127.0.0.1:${url}`).then(

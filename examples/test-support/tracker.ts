@@ -2,12 +2,13 @@
 // Next.js is no dependency of ours, so this needs the npm registry.
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { cpSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
-import type { Page } from 'playwright-core'
+import type { Browser, Page } from 'playwright-core'
 import { pack, ROOT } from '../../test/package/install.ts'
 
 const MADE_BY_A_START = ['node_modules', 'package-lock.json', '.next', 'next-env.d.ts', 'mesh-data']
@@ -40,11 +41,21 @@ export async function installTracker(folder: string): Promise<string> {
 }
 
 /** Builds it, and moves the standalone server to `release`, where it cannot use the project's files. */
-export async function buildTracker(project: string, release: string, env?: NodeJS.ProcessEnv): Promise<void> {
-  await npm(project, ['run', 'build'], env)
+export async function buildTracker(project: string, release: string): Promise<void> {
+  await npm(project, ['run', 'build'])
   renameSync(join(project, '.next/standalone'), release)
   cpSync(join(project, '.next/static'), join(release, '.next/static'), { recursive: true })
 }
+
+const SECRET = randomBytes(32).toString('hex')
+
+/** The environment of all servers behind one URL. */
+export const settingsFor = (url: string) => ({
+  HOSTNAME: '127.0.0.1',
+  BETTER_AUTH_URL: url,
+  BETTER_AUTH_SECRET: SECRET,
+  WEBHOOKS_ALLOW_PRIVATE: '1',
+})
 
 export function startTracker(
   release: string,
@@ -52,7 +63,7 @@ export function startTracker(
   log: (text: string) => void,
 ): ChildProcess {
   const server = spawn(process.execPath, [join(release, 'server.js')], {
-    env: { ...process.env, HOSTNAME: '127.0.0.1', WEBHOOKS_ALLOW_PRIVATE: '1', ...env },
+    env: { ...process.env, ...env },
   })
   for (const output of [server.stdout, server.stderr]) output.setEncoding('utf8').on('data', log)
   return server
@@ -74,15 +85,40 @@ export async function freePorts(count: number): Promise<number[]> {
 
 export const PASSWORD = 'correct horse battery'
 
-/** Fills in the form of the login page, and sends it. */
-export async function enter(page: Page, email: string, password = PASSWORD): Promise<void> {
-  await page.waitForLoadState('networkidle')
-  await page.getByLabel('Email').fill(email)
+let devices = 0
+
+/** A browser with its own cookies. It also claims an address of its own, because Better Auth limits the logins of each. */
+export async function newDevice(browser: Browser, baseURL: string): Promise<Page> {
+  const extraHTTPHeaders = { 'x-forwarded-for': `192.0.2.${++devices}` }
+  return (await browser.newContext({ baseURL, extraHTTPHeaders })).newPage()
+}
+
+export const click = (page: Page, name: string): Promise<void> =>
+  page.getByRole('button', { name, exact: true }).click()
+
+/** Fills in the login, and sends it. */
+export async function enter(
+  page: Page,
+  how: 'Sign up' | 'Sign in',
+  name: string,
+  password = PASSWORD,
+): Promise<void> {
+  // A click does nothing before React has taken the page over. So this first waits until one has an effect.
+  const field = page.getByLabel('Name')
+  while (!(await field.isVisible())) await page.locator('.login .quiet button').click()
+  if (how === 'Sign up') await field.fill(name)
+  else await click(page, 'I have an account')
+  await page.getByLabel('Email').fill(`${name}@example.com`)
   await page.getByLabel('Password').fill(password)
-  await page
-    .getByRole('button')
-    .filter({ hasText: /^Sign (in|up)$/ })
-    .click()
+  await click(page, how)
+}
+
+/** Resolves with its ID, when the page shows its tickets. */
+export async function createTeam(page: Page, name: string): Promise<string> {
+  await page.getByLabel('New team').fill(name)
+  await click(page, 'Create')
+  await page.getByRole('heading', { name }).waitFor()
+  return page.url().split('/').at(-1)!
 }
 
 export async function addTicket(page: Page, title: string, priority = 'normal'): Promise<void> {

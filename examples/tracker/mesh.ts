@@ -1,54 +1,76 @@
-// The app: its actors, what browsers may do with them, its services and its job.
+// The app: its actors, what browsers may do with them, its services, and its work in the background.
 
 import { defineMesh } from 'actor-mesh'
-import { defineGateway } from 'actor-mesh/http'
+import { authActors } from 'actor-mesh/better-auth'
+import { defineGateway, USER } from 'actor-mesh/http'
+import { getMesh } from 'actor-mesh/next'
 import { z } from 'zod'
-import { PRIORITIES, Reports, Ticket, User } from '@/server/actors'
-import { userOf } from '@/server/login'
+import { createAuth, type Peer, signedIn } from '@/server/auth'
+import { Member } from '@/server/members'
+import { Nightly } from '@/server/nightly'
+import { Person } from '@/server/people'
+import { PRIORITIES, Team, Ticket } from '@/server/teams'
 import { createWebhooks } from '@/server/webhooks'
 
+const id = z.string().regex(/^[\w-]{1,64}$/)
 const status = z.enum(['open', 'closed'])
 const text = (max: number) => z.string().trim().min(1).max(max)
+const url = z.url({ protocol: /^https?$/ }).max(500)
 
 export const app = defineMesh({
-  actors: { User, Ticket, Reports },
+  actors: { ...authActors, Person, Team, Member, Ticket, Nightly },
 
   gateway: defineGateway({
-    user: (request, node) => userOf(node, request.headers),
+    user: (request, node) => signedIn(node, request.headers),
     actors: (expose) => ({
-      User: expose(User, {
+      Person: expose(Person, {
         allow: (user, { name }) => name === user.id,
+        methods: { view: [], createTeam: [text(60)], join: [id, id] },
+      }),
+      // The methods of teams and tickets check the user themselves. A check here could be out of date when they run.
+      Team: expose(Team, {
+        allow: () => true,
         methods: {
-          profile: [],
-          setWebhook: [
-            z
-              .url({ protocol: /^https?$/ })
-              .max(500)
-              .nullable(),
-          ],
+          view: [USER],
+          tickets: [USER, status, text(2000).nullish()],
+          openTicket: [USER, text(120), z.enum(PRIORITIES)],
+          rename: [USER, text(60)],
+          removeMember: [USER, id],
+          setWebhook: [USER, url.nullable()],
+          delete: [USER],
         },
       }),
       Ticket: expose(Ticket, {
-        allow: (user, { name }) => name.startsWith(`${user.id}_`),
+        allow: () => true,
         methods: {
-          open: [text(120), z.enum(PRIORITIES)],
-          addNote: [text(2000)],
-          setStatus: [status],
-          view: [],
+          view: [USER],
+          rename: [USER, text(120)],
+          setStatus: [USER, status],
+          comment: [USER, text(2000)],
+          delete: [USER],
         },
-      }),
-    }),
-    lists: (exposeIndex) => ({
-      tickets: exposeIndex(Ticket, 'byOwner', {
-        args: [status],
-        range: (user, status) => ({ prefix: [user.id, status], reverse: true }),
       }),
     }),
   }),
 
   services: () => ({
+    auth: createAuth((): Promise<Peer> => getMesh(app)),
     webhooks: createWebhooks({ allowPrivate: process.env.WEBHOOKS_ALLOW_PRIVATE === '1' }),
   }),
 
-  jobs: { nightly: { cron: '0 3 * * *', timeZone: 'UTC', actor: 'Reports', method: 'run' } },
+  // Unlike a hook of Better Auth, a consumer also runs if the server dies just after a user was deleted.
+  consumers: {
+    erasure: {
+      actor: 'AuthUser',
+      async handle(changes, { actor }) {
+        for (const { name, state } of changes) if (!state) await actor(Person, name).eraseIfDeleted()
+      },
+      reset() {},
+    },
+  },
+
+  jobs: {
+    report: { cron: '0 3 * * *', timeZone: 'UTC', actor: 'Nightly', method: 'report' },
+    sweep: { cron: '0 4 * * *', timeZone: 'UTC', actor: 'Nightly', method: 'sweep' },
+  },
 })

@@ -3,5 +3,4 @@ import { withMesh } from 'actor-mesh/next'
 export default withMesh({
   output: 'standalone',
   agentRules: false, // `next dev` would write a file of its own into the project
-  logging: { serverFunctions: false }, // `next dev` would print their arguments, and some get passwords
 })

@@ -1,12 +1,28 @@
-import type { ReactNode } from 'react'
+import { getMesh } from 'actor-mesh/next'
+import { headers } from 'next/headers'
+import { app } from '@/mesh'
+import { signedIn } from '@/server/auth'
+import { Login } from './login'
+import { Session } from './session'
 import './style.css'
 
 export const metadata = { title: 'Tracker' }
 
-export default function Layout({ children }: { children: ReactNode }) {
+/** The login appears in place of any page, so an invitation is still there afterwards. The gateway guards the data. */
+export default async function Layout({ children }: LayoutProps<'/'>) {
+  const { node } = await getMesh(app)
+  const user = await signedIn(node, await headers())
   return (
     <html lang="en">
-      <body>{children}</body>
+      <body>
+        {user ? (
+          <Session key={user.id} user={user.id}>
+            {children}
+          </Session>
+        ) : (
+          <Login />
+        )}
+      </body>
     </html>
   )
 }

@@ -16,8 +16,8 @@ declare module 'actor-mesh' {
 }
 
 /** Tries eight times in about 80 minutes, always with the same ID. */
-export async function deliver(flow: Workflow, services: Services, user: string, to: Webhook, event: Event) {
-  const limit = { name: `webhooks of ${user}`, concurrency: 4 }
+export async function deliver(flow: Workflow, services: Services, team: string, to: Webhook, event: Event) {
+  const limit = { name: `webhooks of ${team}`, concurrency: 4 }
   const options = { attempts: 8, delayMs: 1000, factor: 4, maxDelayMs: 3600_000, timeoutMs: 10_000, limit }
   try {
     await flow.step('post', ({ key, signal }) => services.webhooks.post(to, key, event, signal), options)

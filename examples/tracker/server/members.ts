@@ -1,0 +1,31 @@
+import { type ActorContext, NotFoundError, PublicError, pair, Relation } from 'actor-mesh'
+import { AuthUser } from 'actor-mesh/better-auth'
+
+/** Who is asking. The gateway fills this argument in. */
+export type User = { id: string }
+
+/** From a user to a team. */
+export class Member extends Relation {}
+
+/**
+ * In a transaction, this locks the membership, so nobody writes after being removed.
+ * In a live query, it makes the membership an input, so a removal ends the open watches.
+ */
+export async function requireMember(context: ActorContext, user: User, team: string) {
+  if (!(await context.actor(Member, pair(user.id, team)).has()))
+    throw new PublicError('NO_MEMBER', 'You are not a member of this team.', { status: 403 })
+}
+
+/** Only IDs are stored, because names change. A live query that looks them up here shows a new name at once. */
+export async function withNames<Item extends { user: string }>(context: ActorContext, items: Item[]) {
+  const users = await context.states(
+    AuthUser,
+    items.map(({ user }) => user),
+  )
+  return items.map((item, n) => ({ ...item, userName: users[n]?.fields.name ?? 'A former member' }))
+}
+
+/** For a `catch`: an actor that does not exist gives `undefined`. */
+export function ifMissing(error: unknown): undefined {
+  if (!(error instanceof NotFoundError)) throw error
+}

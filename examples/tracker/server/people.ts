@@ -1,0 +1,89 @@
+import { Actor, index, PublicError, type Workflow } from 'actor-mesh'
+import { AuthUser } from 'actor-mesh/better-auth'
+import { ifMissing, Member } from './members'
+import { Team, Ticket } from './teams'
+
+const MAX_TEAMS = 20
+
+/**
+ * What a user does across teams. Its name is the user's ID.
+ *
+ * Say that Ada joins a team on her phone while she deletes her account on her laptop. `join` reads the account, which
+ * locks it. So either `join` finds that the account is gone, or the erasure finds the new membership.
+ */
+export class Person extends Actor {
+  static readonly options = { transactions: ['createTeam', 'join'], readOnly: ['view'] } as const
+  static readonly indexes = { all: index((_, id) => ({ key: id })) }
+  override state = {}
+
+  async view() {
+    const { name, email } = await this.#requireAccount()
+    const named = async (id: string) => ({
+      id,
+      name: await this.context.actor(Team, id).name().catch(ifMissing),
+    })
+    return { name, email, teams: await Promise.all((await this.#teams()).map(named)) }
+  }
+
+  async createTeam(name: string) {
+    await this.#requireRoom()
+    const team = this.context.randomUUID()
+    await this.context.actor(Team, team).create(this.context.name, name)
+    return team
+  }
+
+  async join(team: string, invitation: string) {
+    await this.#requireRoom()
+    const isAdmitted = await this.context
+      .actor(Team, team)
+      .admit(this.context.name, invitation)
+      .catch(ifMissing)
+    if (!isAdmitted) throw new PublicError('EXPIRED', 'This link is no longer valid.')
+  }
+
+  async eraseIfDeleted() {
+    if (!(await this.#account())) this.workflows.start('erase', this._erase)
+  }
+
+  /** The memberships go first, so that no comment can follow. Tickets belong to their teams, and stay. */
+  async _erase(flow: Workflow) {
+    const id = this.context.name
+    const leaveTeams = async () => {
+      for (const team of await this.#teams())
+        await this.context.actor(Team, team).removeMember({ id }, id).catch(ifMissing)
+    }
+    const deleteComments = async () => {
+      for (;;) {
+        const { rows } = await this.context.index(Ticket, 'byCommenter').page({ prefix: [id] })
+        if (rows.length === 0) return
+        await Promise.all(
+          rows.map(({ name }) => this.context.actor(Ticket, name).eraseCommentsOf(id).catch(ifMissing)),
+        )
+      }
+    }
+    await flow.step('leave the teams', leaveTeams, { attempts: Infinity })
+    await flow.step('delete the comments', deleteComments, { attempts: Infinity })
+    await flow.turn('delete the person', () => this.context.deleteSelf())
+  }
+
+  async #teams() {
+    const { rows } = await this.context.index(Member, 'byFrom').page({ prefix: [this.context.name] })
+    return rows.map(({ key: [, team] }) => team)
+  }
+
+  #account() {
+    return this.context.actor(AuthUser, this.context.name).get()
+  }
+
+  async #requireAccount() {
+    const account = await this.#account()
+    if (!account) throw new PublicError('DELETED', 'This account has been deleted.', { status: 403 })
+    return account
+  }
+
+  async #requireRoom() {
+    await this.#requireAccount()
+    if ((await this.#teams()).length >= MAX_TEAMS)
+      throw new PublicError('FULL', `You can be in at most ${MAX_TEAMS} teams.`)
+  }
+}
