@@ -15,13 +15,17 @@ test('the output has what the app loads and nothing private, and runs elsewhere'
     'web/.env': 'COLOR=blue',
     'web/tsconfig.json': '{ "extends": "../base.json" }',
     'web/mesh.ts':
-      "import 'server-only'; import { text } from '@/text'; console.log(await text('hello.txt'))",
+      "import 'server-only'; import { text } from '@/text'; console.log(await text('hello.txt')); export const login = () => import('@/login')",
     'web/lib/text.ts': "export const text = async (name: string) => (await import('shared')).read(name)",
     'shared/package.json': '{ "exports": "./index.ts" }',
     'shared/index.ts': `import { readFileSync } from 'node:fs'; import { join } from 'node:path'; import { mark } from 'used'
       export const read = (name: string) => readFileSync(join(__dirname, 'texts', name)) + mark`,
     'shared/texts/hello.txt': 'hello',
     'node_modules/used/index.js': "exports.mark = '!'",
+    'web/lib/login.ts': "import 'actor-mesh/better-auth'",
+    'node_modules/actor-mesh/package.json': '{ "exports": { "./better-auth": "./adapter.js" } }',
+    'node_modules/actor-mesh/adapter.js': "import 'optional-peer'",
+    'node_modules/optional-peer/index.js': '',
   }
   const others = [
     ...['.env.local', 'pay.key', 'named', 'db/identity.key', 'db/store/1.log'].map(

@@ -3,13 +3,16 @@
 
 import { readFileSync, realpathSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
-import { join, parse } from 'node:path'
+import { dirname, join, parse } from 'node:path'
 import { compile, isCode, isLoadable, transform } from '../../actors/loader/compile.ts'
 import { isFile } from '../../actors/loader/paths.ts'
 import { isOfThisPackage, isOwn, type Project } from '../../actors/loader/project.ts'
 import { BadInputError } from '../../api/errors.ts'
 
 const CONDITIONS = ['node', 'module-sync', 'node-addons']
+
+/** These entries import optional peer dependencies, each from its own folder. The rest of this package needs no tracing. */
+const ADAPTER = /^actor-mesh\/(better-auth|langgraph|otel)$/
 
 const isProvided = (specifier: string): boolean =>
   isBuiltin(specifier) || /^(actor-mesh(\/|$)|server-only$|data:)/.test(specifier)
@@ -30,7 +33,7 @@ export function checkImports(project: Project, app: string): void {
     }
 }
 
-/** The absolute paths of what these modules need, apart from this package. `others`: links, and files that the code reads. */
+/** The absolute paths of what these modules need, apart from most of this package. `others`: links, and files that the code reads. */
 export async function trace(
   project: Project,
   modules: string[],
@@ -38,12 +41,13 @@ export async function trace(
 ): Promise<Record<'code' | 'others', readonly string[]>> {
   const { nodeFileTrace, resolve } = await import('@vercel/nft')
   const base = parse(cwd).root
+  const adapterFolders = new Set<string>()
   const { fileList } = await nodeFileTrace(modules, {
     base,
     processCwd: cwd,
     conditions: CONDITIONS,
     mixedModules: true,
-    ignore: (path) => isOfThisPackage(join(base, path)),
+    ignore: (path) => isOfThisPackage(join(base, path)) && !adapterFolders.has(dirname(join(base, path))),
     async readFile(file) {
       if (!isFile(file)) return null
       if (!isOwn(file) || !isCode(file)) return readFileSync(file)
@@ -54,6 +58,13 @@ export async function trace(
       }
     },
     async resolve(specifier, importer, job, isRequire) {
+      const adapter =
+        ADAPTER.test(specifier) && project.resolve(specifier, importer, [...CONDITIONS, 'import'])
+      if (adapter) {
+        const entry = realpathSync(adapter)
+        adapterFolders.add(dirname(entry))
+        return entry
+      }
       if (isProvided(specifier)) return []
       const ours = project.resolve(specifier, importer, [...CONDITIONS, isRequire ? 'require' : 'import'])
       // The tracer's own search also notes the package.json files on the way.
