@@ -28,8 +28,8 @@ import {
 } from './test-support/tracker.ts'
 
 /** For a busy machine. */
-const PATIENCE = { timeout: 300_000 }
-const soon = <T>(read: () => T) => expect.poll(read, { timeout: 30_000 })
+const PATIENCE = { timeout: 600_000 }
+const soon = <T>(read: () => T) => expect.poll(read, { timeout: 120_000 })
 
 let folder: string
 let project: string

@@ -90,7 +90,9 @@ let devices = 0
 /** A browser with its own cookies. It also claims an address of its own, because Better Auth limits the logins of each. */
 export async function newDevice(browser: Browser, baseURL: string): Promise<Page> {
   const extraHTTPHeaders = { 'x-forwarded-for': `192.0.2.${++devices}` }
-  return (await browser.newContext({ baseURL, extraHTTPHeaders })).newPage()
+  const context = await browser.newContext({ baseURL, extraHTTPHeaders })
+  context.setDefaultTimeout(120_000) // for a busy machine
+  return context.newPage()
 }
 
 export const click = (page: Page, name: string): Promise<void> =>

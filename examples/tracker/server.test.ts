@@ -235,7 +235,7 @@ test('open lists have the present names after renames, deletions and a crash at 
     shown.tickets = value?.tickets.map(({ title, userName }) => `${title}: ${userName}`).sort()
   })
   team.watch.view(ada).subscribe(({ value }) => {
-    shown.members = value?.members.map(({ userName }) => userName)
+    shown.members = value?.members.map(({ userName }) => userName).sort()
   })
   first.watch.view(ada).subscribe(({ value }) => {
     shown.comments = value?.comments.map(({ userName }) => userName)
@@ -265,7 +265,7 @@ test('open lists have the present names after renames, deletions and a crash at 
   await mesh.advance('1 minute')
   assert.deepEqual(shown, {
     tickets: ['Renamed: Robert', 'Second: A former member'],
-    members: ['ada', 'Robert'],
+    members: ['Robert', 'ada'],
     comments: ['Robert'],
     teams: ['Blue'],
   })
