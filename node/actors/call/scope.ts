@@ -122,6 +122,8 @@ export interface InTransaction {
   draft: CallState | undefined
   /** Throws if the call cannot take part, or the attempt is over. */
   join(call: NestedCall): JoinedCall
+  /** The time of this query counts as waiting, and not as that of slow code. */
+  waitFor<Result>(query: Promise<Result>): Promise<Result>
   /** The rows in that index of the actors that the transaction has changed, by their names. */
   changedRows(type: string, index: string): Promise<ReadonlyMap<string, readonly IndexRow[]>>
 }

@@ -104,7 +104,8 @@ export class IndexClient implements InvokeIndex {
       throw this.#notReady(answer)
     }
     const attempt = () => this.#attempt({ selection }, options)
-    return persist(this.#parts, { title: this.#title, options, attempt, isFinal })
+    const answer = persist(this.#parts, { title: this.#title, options, attempt, isFinal })
+    return currentScope()?.transaction?.waitFor(answer) ?? answer
   }
 
   async #withStates(selection: Selection, options: QueryOptions): Promise<IndexPage> {

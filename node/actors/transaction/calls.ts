@@ -71,6 +71,8 @@ export class TransactionCalls implements InTransaction {
   draft: CallState | undefined
   readonly #init: TransactionCallsInit
   readonly #open = new Set<Named>()
+  /** For each open query, the function that ends its wait. */
+  readonly #queries = new Set<() => void>()
   /** The actors that may have a lock, whether or not they have answered. */
   readonly #called = new Set<ActorKey>()
   #counts: Occurrences | undefined
@@ -87,7 +89,7 @@ export class TransactionCalls implements InTransaction {
     this.#began = init.steps.clock.now()
   }
 
-  /** For how long its calls have waited for locks and hosts, in milliseconds. */
+  /** For how long its calls and queries have waited for locks and hosts, in milliseconds. */
   get waitedMs(): number {
     return this.#waitedMs
   }
@@ -150,6 +152,7 @@ export class TransactionCalls implements InTransaction {
   fail(failure: Failure): void {
     if (this.failure !== undefined) return
     this.failure = failure
+    for (const end of this.#queries) end()
     this.cancellation.cancel()
     for (const { actor, found } of this.participants.values()) if (found !== 'absent') this.#called.add(actor)
     for (const actor of this.#called) this.#init.steps.tell(actor, 'unlock', this.name)
@@ -208,6 +211,16 @@ export class TransactionCalls implements InTransaction {
     }
   }
 
+  waitFor<Result>(query: Promise<Result>): Promise<Result> {
+    const { clock } = this.#init.steps
+    const began = clock.now()
+    const end = (): void => {
+      if (this.#queries.delete(end)) this.#waitedMs += Math.max(0, clock.now() - began - TRAVEL_MS)
+    }
+    this.#queries.add(end)
+    return query.finally(end)
+  }
+
   #check({ target, method, key, system }: NestedCall): void {
     if (system && method !== LOCK && method !== CREATE && method !== DELETE)
       throw cannotTakePart(`Restarting or restoring ${target.key}, or ending its workflow,`, 'Do it outside')
@@ -253,7 +266,7 @@ export class TransactionCalls implements InTransaction {
       const { rows } = await steps.ask(actor, { kind: 'rows', attempt: this.name, index }, leftMs)
       return rows ? [[nameOfActor(actor), decodeUser(rows, steps.makeRef) as IndexRow[]] as const] : []
     }
-    return new Map((await Promise.all(actors.map(ask))).flat())
+    return new Map((await this.waitFor(Promise.all(actors.map(ask)))).flat())
   }
 }
 
