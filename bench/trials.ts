@@ -19,6 +19,7 @@
 //                                                     very many actors, of which few are awake; parts: see crowd.ts
 //   node bench/trials.ts soak --minutes 60 --actors 100000 --rate 300 --times 10
 //                                                     the day with so many deployments: is it right, and level?
+//   node bench/trials.ts uptime --minutes 60          the same without restarts: does a process leak?
 //   node bench/trials.ts crowd --minutes 60 --memory 512 --only deploy
 //                                                     a rolling restart of hosts that have a budget, in MiB
 //   node bench/trials.ts tracker --seconds 10         the Next.js example behind nginx: a roll-out, a kill and a rollback
@@ -39,7 +40,7 @@ import { pm2 } from './trials/pm2.ts'
 import { replacement } from './trials/replacement.ts'
 import { rudeUser } from './trials/rude-user.ts'
 import { scenarios } from './trials/scenarios.ts'
-import { soak } from './trials/soak.ts'
+import { soak, uptime } from './trials/soak.ts'
 import { tracker } from './trials/tracker.ts'
 import type { Outcome, Trial } from './trials/trial.ts'
 import { wholeMesh } from './trials/whole-mesh.ts'
@@ -67,6 +68,7 @@ const TRIALS: Readonly<Record<string, Entry>> = {
   scenarios: { peers: 5, run: scenarios },
   soak: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: soak },
   tracker: { peers: 3, seconds: 10, run: tracker },
+  uptime: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: uptime },
 }
 
 async function main(): Promise<void> {

@@ -1,5 +1,6 @@
 // The day for a long time, with alarms, workflows, watches and deletions. Each of its equal periods has one rolling
 // deployment, and prints a row. docs/performance.md says how to read them.
+// A restart hides what a process leaks, so `uptime` is the same trial without the deployments.
 
 import { type MeshSystem, meshSystem } from '../day/mesh.ts'
 import { SERVERS } from '../day/system.ts'
@@ -46,10 +47,12 @@ class Soak {
   readonly #mesh: MeshSystem
   readonly #workload: Workload
   readonly #periodMs: number
+  readonly #deploys: boolean
   readonly #faults = { failed: 0, wrong: 0 }
   #shown = { failed: 0, wrong: 0 }
 
-  constructor(trial: Trial, mesh: MeshSystem) {
+  constructor(trial: Trial, mesh: MeshSystem, deploys: boolean) {
+    this.#deploys = deploys
     this.#trial = trial
     this.#mesh = mesh
     this.#workload = new Workload(mesh, trial.actors)
@@ -84,7 +87,8 @@ class Soak {
     }
     const ended = Date.now()
     const [usersRead] = await Promise.all([this.#readUsers(), stories.finish()])
-    const verdicts = Object.entries(MOST_RISE).map(([name, most]) => ({
+    const judged = Object.entries(MOST_RISE).filter(([name]) => name in rows[0]!)
+    const verdicts = judged.map(([name, most]) => ({
       name,
       ...level(
         rows.map((row) => row[name]!),
@@ -116,7 +120,7 @@ class Soak {
     const { fromMs, toMs, sizes } = await events
     const latency = (isInside: boolean) => {
       const calls = timeline.filter(
-        ({ dueMs }) => (dueMs >= fromMs && dueMs < toMs + AFTERMATH_MS) === isInside,
+        ({ dueMs }) => (this.#deploys && dueMs >= fromMs && dueMs < toMs + AFTERMATH_MS) === isInside,
       )
       return measured(
         calls.map(({ tookMs }) => tookMs),
@@ -131,11 +135,13 @@ class Soak {
       p50Ms: outside.p50Ms,
       p99Ms: outside.p99Ms,
       maxMs: outside.maxMs,
-      deployP50Ms: inside.p50Ms,
-      deployP99Ms: inside.p99Ms,
-      deployMaxMs: inside.maxMs,
-      deployS: (toMs - fromMs) / 1000,
-      failedHandOvers: after.failedHandOvers - before.failedHandOvers,
+      ...(this.#deploys && {
+        deployP50Ms: inside.p50Ms,
+        deployP99Ms: inside.p99Ms,
+        deployMaxMs: inside.maxMs,
+        deployS: (toMs - fromMs) / 1000,
+        failedHandOvers: after.failedHandOvers - before.failedHandOvers,
+      }),
       failed: after.failed - before.failed,
       wrong: after.wrong - before.wrong,
       alarmP50Ms: late.p50Ms,
@@ -152,7 +158,7 @@ class Soak {
     const elapsed = (): number => performance.now() - began
     await sleep(this.#periodMs / 6)
     const fromMs = elapsed()
-    for (const n of SERVERS) await servers.stop(n).then(() => servers.start(n))
+    if (this.#deploys) for (const n of SERVERS) await servers.stop(n).then(() => servers.start(n))
     const toMs = elapsed()
     const samples: Row[] = []
     do {
@@ -198,8 +204,13 @@ class Soak {
   }
 }
 
-export function soak(trial: Trial): Promise<Outcome> {
+export const soak = (trial: Trial): Promise<Outcome> => run(trial, { deploys: true })
+export const uptime = (trial: Trial): Promise<Outcome> => run(trial, { deploys: false })
+
+function run(trial: Trial, { deploys }: { deploys: boolean }): Promise<Outcome> {
   exitOnSignals()
   const jobs = new URL('../soak/host.ts', import.meta.url)
-  return withTools(trial.say, async (tools) => new Soak(trial, await meshSystem(tools, [], jobs)).run())
+  return withTools(trial.say, async (tools) =>
+    new Soak(trial, await meshSystem(tools, [], jobs), deploys).run(),
+  )
 }
