@@ -20,35 +20,34 @@ const SIDE_BY_SIDE = [
   'test/**/*.test.ts',
 ]
 
-/** Those of them that take more than about ten seconds: many seeds or scenarios, many processes, large files, or the whole package. */
+/** Those of them that are long: the simulator's scenarios, and all with many seeds, many processes, large files, or the whole package. */
 const LONG_SIDE_BY_SIDE = [
+  'sim/*.test.ts',
+  'sim/!(mutants)/**/*.test.ts',
   'checkpoint/archive/bucket.test.ts',
   'checkpoint/store/{damage,hypercore-store,hypercore-store.crash}.test.ts',
-  'sim/{half-broken,overload,scenarios,slow-take-over,storms,swarm}.test.ts',
-  'sim/{archive,consistent-cuts,damaged-disks,hand-over,keys,placement,recoveries,relays,rescue,restoring,shards,upgrades}.test.ts',
-  'sim/actors-{blame,edges,existence,history,isolation,lifecycle,promises,repairs,sends,stops,task-queue}.test.ts',
   'mesh/membership/simulation.test.ts',
+  'node/actors/activation/exactly-once.test.ts',
   'cli/bad-input.test.ts',
-  'testnet/in-process/{finishing,reruns,transaction-crashes}.test.ts',
-  'sim/swarm/rescue-seed.test.ts',
-  'sim/{model,scale,sequences}/*.test.ts',
-  'testnet/in-process/many-workflows.test.ts',
+  'testnet/in-process/{finishing,many-workflows,reruns,transaction-crashes}.test.ts',
   'test/better-auth/{adapter,crashes,suites}.test.ts',
   'test/fuzz/*.test.ts',
+  'test/releases/written.test.ts',
   'test/{package,snippets}.test.ts',
 ]
 
-/** Small meshes that start many processes or threads. Each start takes a second or two. */
+/** Small meshes that start many processes or threads, which takes a second or two each, or that wait for real time-outs. */
 const LONG_MESHES = [
-  'cli/{check,membership,migrate,node-http,process,rescue,self-restore,rewind,testnet,testnet-background}.test.ts',
-  'examples/{basket,chat,examples,tracker,tutorial,workflows}.test.ts',
-  'node/actors/*/{backup,hostile-workers,index-files,isolation,type-names}.real.test.ts',
+  'cli/{archive,check,dev,membership,migrate,node-http,process,rescue,self-restore,servers,rewind,testnet,testnet-background}.test.ts',
+  'examples/{basket,chat,examples,starter,tracker,tutorial,workflows}.test.ts',
+  'node/**/*.real.test.ts',
   'node/attach/*.test.ts',
-  'examples/starter.test.ts',
-  'node/adapters/langgraph/saver.real.test.ts',
+  'node/adapters/{process-peer,next/runtime}.test.ts',
+  'node/ops/dash/{dash,states}.test.ts',
+  'node/peer/{founder,founding,directory/moved-directory}.test.ts',
   'node/web/client/browser.test.ts',
-  'node/net/trust/{roles,trust}.test.ts',
-  'testnet/{archive,backup,culprits,faults,history,isolation,kv,live-list,missing-links,task-queue,testnet,upgrade}.test.ts',
+  'node/net/trust/{encryption,roles,trust}.test.ts',
+  'testnet/{archive,backup,culprits,definition,faults,history,isolation,kv,live-list,missing-links,task-queue,testnet,upgrade}.test.ts',
   'testnet/{disk,packets}/*.test.ts',
 ]
 
@@ -86,6 +85,9 @@ const sideBySide = {
   sequence: { groupOrder: 0 },
 }
 
+/** Node loads the files itself. Vite would compile each, and make every use of an import a call of a getter. */
+const native = { experimental: { viteModuleRunner: false, nodeLoader: false } }
+
 /** Small meshes of real processes wait half of their time: three of them fit on two cores. */
 const smallMeshes = { maxWorkers: 3, sequence: { groupOrder: 1 } }
 
@@ -95,6 +97,7 @@ const projects: ProjectConfig[] = [
     include: SIDE_BY_SIDE,
     exclude: [...LONG_SIDE_BY_SIDE, ...WITH_MOCKS, ...ALONE],
     ...sideBySide,
+    ...native,
   },
   {
     name: 'with mocks',
@@ -123,7 +126,7 @@ const projects: ProjectConfig[] = [
     maxWorkers: 1,
     sequence: { groupOrder: 3 },
   },
-  { name: 'long, side by side', include: LONG_SIDE_BY_SIDE, ...sideBySide },
+  { name: 'long, side by side', include: LONG_SIDE_BY_SIDE, ...sideBySide, ...native },
   { name: 'long, LangGraph', include: LANGGRAPH, globals: true, ...sideBySide },
   { name: 'long, small meshes', include: LONG_MESHES, ...smallMeshes },
   { name: 'long, alone', include: ALONE, maxWorkers: 1, sequence: { groupOrder: 2 } },

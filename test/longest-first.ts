@@ -12,6 +12,8 @@ const LONG = [
   'testnet/missing-links.test.ts',
   'testnet/history.test.ts',
   'node/actors/type/type-names.real.test.ts',
+  'node/peer/create-node.test.ts',
+  'examples/tracker.test.ts',
   'examples/basket.test.ts',
   'examples/workflows.test.ts',
 ]
