@@ -22,8 +22,9 @@ import {
 import { untilRoom } from './room.ts'
 
 /** The digit is the format of the whole store, including the blocks in its logs. */
-const MAGIC = Buffer.from('AMF2')
-const OLDER_MAGIC = Buffer.from('AMF1')
+const MAGIC = Buffer.from('AMF3')
+/** Of the versions before 0.4. Their directories are refused, because a repair would take them for damaged. */
+const OLDER_MAGICS = ['AMF1', 'AMF2'].map((text) => Buffer.from(text))
 /** A rewrite costs as much as its snapshot. With this factor, rewrites cost a quarter as much as the patches. */
 const REWRITE_FACTOR = 4
 const REWRITE_MIN_BYTES = 4 * 1024 * 1024
@@ -116,7 +117,7 @@ export async function readHardState(paths: readonly string[], acknowledged: numb
 /** False for a file that is missing or damaged. */
 export async function hasOlderFormat(path: string): Promise<boolean> {
   const bytes = await readFile(path).catch(() => Buffer.alloc(0))
-  return typeof entryAt(bytes, OLDER_MAGIC, 0) !== 'string'
+  return OLDER_MAGICS.some((magic) => typeof entryAt(bytes, magic, 0) !== 'string')
 }
 
 function frame(version: number, entry: HardStateEntry): Buffer {

@@ -26,16 +26,19 @@ test('the data directory of a newer release is refused, and stays as it is', asy
   expect(readdirSync(dataDir)).toEqual(['features.json'])
 })
 
-test('the data directory of an older release is refused, and stays as it is', async () => {
-  const dataDir = temporary()
-  const snapshot = Buffer.from('{}')
-  const hardState = Buffer.concat([entryHeader(Buffer.from('AMF1'), 0, [snapshot]), snapshot])
-  mkdirSync(join(dataDir, 'store'))
-  writeFileSync(join(dataDir, 'store/hard-state'), hardState)
-  await expect(createNode({ dataDir })).rejects.toMatchObject({
-    code: 'DATA_DIR_UNREADABLE',
-    message: expect.stringContaining('was written by an older release'),
-  })
-  expect(readdirSync(dataDir, { recursive: true })).toEqual(['store', 'store/hard-state'])
-  expect(readFileSync(join(dataDir, 'store/hard-state'))).toEqual(hardState)
-})
+test.each(['AMF1', 'AMF2'])(
+  'the data directory of an older release is refused, and stays as it is: %s',
+  async (magic) => {
+    const dataDir = temporary()
+    const snapshot = Buffer.from('{}')
+    const hardState = Buffer.concat([entryHeader(Buffer.from(magic), 0, [snapshot]), snapshot])
+    mkdirSync(join(dataDir, 'store'))
+    writeFileSync(join(dataDir, 'store/hard-state'), hardState)
+    await expect(createNode({ dataDir })).rejects.toMatchObject({
+      code: 'DATA_DIR_UNREADABLE',
+      message: expect.stringContaining('was written by an older release'),
+    })
+    expect(readdirSync(dataDir, { recursive: true })).toEqual(['store', 'store/hard-state'])
+    expect(readFileSync(join(dataDir, 'store/hard-state'))).toEqual(hardState)
+  },
+)

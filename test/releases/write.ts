@@ -24,20 +24,19 @@ writeFileSync(join(target, 'messages.txt'), lines.join(''))
 const identity = encodeIdentity(await generateKeyPairFromSeed('Ed25519', new Uint8Array(32)))
 for (const [name, options] of Object.entries(MESHES)) {
   const dataDir = mkdtempSync(join(tmpdir(), 'written-'))
+  const archive = mkdtempSync(join(tmpdir(), 'written-'))
   writeFileSync(join(dataDir, 'identity.key'), identity, { mode: 0o600 })
-  const node = await createNode({ ...options, dataDir, secret: '0'.repeat(64) })
+  const node = await createNode({ ...options, dataDir, archive, secret: '0'.repeat(64) })
   await fill(node)
   await node.backup(join(target, `${name}.backup`))
   await node.close()
+  moveInto(`${name}.tgz`, dataDir)
+  moveInto(`${name}.archive.tgz`, archive)
+}
+
+function moveInto(tarball: string, directory: string): void {
   // RocksDB's reports and the last port are about this machine.
-  execFileSync('tar', [
-    '--exclude=LOG*',
-    '--exclude=listen.json',
-    '-czf',
-    join(target, `${name}.tgz`),
-    '-C',
-    dataDir,
-    '.',
-  ])
-  rmSync(dataDir, { recursive: true })
+  const excluded = ['--exclude=LOG*', '--exclude=listen.json']
+  execFileSync('tar', [...excluded, '-czf', join(target, tarball), '-C', directory, '.'])
+  rmSync(directory, { recursive: true })
 }

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { tempDir } from '../../cli/test-support/run-cli.ts'
-import { createNode, type NodeOptions, restoreBackup } from '../../node/index.ts'
+import { createNode, type NodeOptions, restoreBackup, verifyArchive } from '../../node/index.ts'
 import { decodeMeshMessage, decodePlain } from '../../node/net/transport/codec.ts'
 import { check, MESHES } from './stored-app.ts'
 
@@ -23,22 +23,32 @@ async function startAndCheck(options: NodeOptions): Promise<void> {
   await check(node)
 }
 
-describe.each([...RELEASES, ['this code', PRESENT]])('of %s', (_, folder) => {
-  test.each(Object.entries(MESHES))('the %s data directory', async (name, options) => {
-    const dataDir = tempDir()
-    execFileSync('tar', ['-xzf', join(folder, `${name}.tgz`), '-C', dataDir])
-    await startAndCheck({ ...options, dataDir, moved: true })
-  })
+function unpacked(tarball: string): string {
+  const directory = tempDir()
+  execFileSync('tar', ['-xzf', tarball, '-C', directory])
+  return directory
+}
 
-  test.each(Object.entries(MESHES))('the %s backup', async (name, options) => {
-    const dataDir = tempDir()
-    await restoreBackup(
-      join(folder, `${name}.backup`),
-      dataDir,
-      'encryption' in options ? { encryption: options.encryption } : {},
-    )
-    await startAndCheck({ ...options, dataDir })
-  })
+async function restoreAndCheck(source: string, options: Omit<NodeOptions, 'dataDir'>): Promise<void> {
+  const dataDir = tempDir()
+  const keys = options.encryption ? { encryption: options.encryption } : {}
+  expect((await verifyArchive(source, keys)).problems).toEqual([])
+  await restoreBackup(source, dataDir, keys)
+  await startAndCheck({ ...options, dataDir })
+}
+
+describe.each([...RELEASES, ['this code', PRESENT]])('of %s', (_, folder) => {
+  test.each(Object.entries(MESHES))('the %s data directory', (name, options) =>
+    startAndCheck({ ...options, dataDir: unpacked(join(folder, `${name}.tgz`)), moved: true }),
+  )
+
+  test.each(Object.entries(MESHES))('the %s backup', (name, options) =>
+    restoreAndCheck(join(folder, `${name}.backup`), options),
+  )
+
+  test.each(Object.entries(MESHES))('the %s archive', (name, options) =>
+    restoreAndCheck(unpacked(join(folder, `${name}.archive.tgz`)), options),
+  )
 
   test('every field of every message', () => {
     for (const line of readFileSync(join(folder, 'messages.txt'), 'utf8').trim().split('\n')) {

@@ -39,7 +39,7 @@ import type { Approach, PeerCredentials, Trust } from './trust.ts'
  * The version of the handshake itself. Peers of two versions refuse each other, so anything else that is new is a
  * feature (mesh/features.ts). `hello` and `reject` never change their shape.
  */
-export const PROTOCOL_VERSION = 3
+export const PROTOCOL_VERSION = 4
 
 /** A peer's description of itself, for a trusted side. */
 export interface Introduction {

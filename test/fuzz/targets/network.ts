@@ -157,8 +157,8 @@ function framesIn(parts: readonly Uint8Array[]): unknown {
 const credentials = { proofs: ['p'.repeat(86)], marks: ['0f'.repeat(16)] }
 const self = { boot, meshId: log, name: 'n', addresses: ['/ip4/1.2.3.4/tcp/1'] }
 const handshakes = [
-  { kind: 'hello', version: 3 },
-  { kind: 'challenge', version: 3, credentials },
+  { kind: 'hello', version: 4 },
+  { kind: 'challenge', version: 4, credentials },
   { kind: 'proof', credentials: { ...credentials, invite: '0badcafe' }, self },
   { kind: 'welcome', self },
   { kind: 'open' },
