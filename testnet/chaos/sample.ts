@@ -23,13 +23,28 @@ export interface Sample {
   readonly disk: number
 }
 
+/**
+ * After an hour of faults, a directory has thousands of retained files. Counting them for each sample would keep this
+ * process from serving the links between the peers. So the pauses grow with the run, up to this.
+ */
+const DISK_EVERY_MS = 20_000
+const disks = new WeakMap<Peer, { readonly at: number; readonly bytes: Promise<number> }>()
+
+function diskOf(peer: Peer, at: number): Promise<number> {
+  const last = disks.get(peer)
+  if (last !== undefined && at - last.at < Math.min(DISK_EVERY_MS, at / 20)) return last.bytes
+  const bytes = filesBelow(peer.dir).then((files) => files.reduce((sum, file) => sum + file.bytes, 0))
+  disks.set(peer, { at, bytes })
+  return bytes
+}
+
 /** Leaves out peers that did not answer. */
 export async function sample(peer: Peer, views: readonly PeerView[], at: number): Promise<readonly Sample[]> {
   const seen = views.find(({ number }) => number === peer.number)?.seen
   if (seen === undefined || peer.pid === undefined) return []
   const { rss, heapUsed } = seen.status.memory
   const [descriptors, start] = [descriptorsOf(peer.pid), peer.starts]
-  const disk = (await filesBelow(peer.dir)).reduce((sum, { bytes }) => sum + bytes, 0)
+  const disk = await diskOf(peer, at)
   return [{ peer: peer.number, at, start, rss, heapUsed, ...processorOf(peer.pid), descriptors, disk }]
 }
 
