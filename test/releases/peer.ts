@@ -2,6 +2,7 @@
 //
 //     peer.ts <release> <options of createNode, as JSON>
 
+import { flushCompileCache } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pino } from 'pino'
 import type { NodeOptions } from '../../node/index.ts'
@@ -25,6 +26,7 @@ const node = await release.createNode({
   actors: classesOf(release),
   logger: pino({ level: 'warn' }),
 })
+flushCompileCache() // Node.js does this only when a process ends by itself.
 const warnings: string[] = []
 node.on('warning', ({ code, text }) => warnings.push(`${code}: ${text}`))
 
@@ -45,8 +47,8 @@ async function keepCalling(ledger: string): Promise<void> {
 }
 
 const peer = {
-  see: async () => ({
-    ...(await node.actors()),
+  actors: () => node.actors(),
+  see: () => ({
     groups: node.groups(),
     status: node.status(),
     members: node.members(),

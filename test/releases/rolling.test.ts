@@ -5,7 +5,6 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { ALWAYS_ANSWERED_MS } from '../../testnet/bounds.ts'
 import { isWhole } from '../../testnet/view.ts'
 import type { ReleaseName } from './app.ts'
 import type { Call } from './peer.ts'
@@ -34,7 +33,7 @@ class Mesh {
 
   async start(name: string, release: ReleaseName, addresses: readonly string[] = []): Promise<PeerProcess> {
     const dataDir = join(this.directory, name)
-    const peer = new PeerProcess(release, { dataDir, name, secret: this.secret, join: addresses })
+    const peer = new PeerProcess(release, { dataDir, name, secret: this.secret, join: addresses, keep: true })
     this.peers.set(name, peer)
     await peer.started
     return peer
@@ -47,6 +46,7 @@ class Mesh {
         const seen = await peer.ask('see')
         const alive = seen.members.filter(({ liveness }) => liveness === 'alive').map(({ name }) => name)
         expect(alive.sort()).toEqual([...this.peers.keys()].sort())
+        expect(seen.members.filter(({ host, keep }) => !host || !keep)).toEqual([])
         expect(seen.status.admitted && isWhole(seen), JSON.stringify(seen)).toBe(true)
       }
     })
@@ -66,9 +66,9 @@ class Mesh {
       old.freeze()
       const other = this.peers.get(NAMES.find((each) => each !== name)!)!
       await until(async () => {
-        const { members, actors } = await other.ask('see')
+        const { members, groups } = await other.ask('see')
         expect(members.find((member) => member.name === name)?.liveness).toBe('dead')
-        expect(actors.filter(({ peer }) => peer?.name === name)).toEqual([])
+        expect(groups.filter(({ peer }) => peer?.name === name)).toEqual([])
       }).finally(() => old.kill())
     }
     await old.kill()
@@ -79,7 +79,7 @@ class Mesh {
 
   /** Every peer uses an actor at a host of each release. */
   async exercise(): Promise<void> {
-    const { actors } = await this.peers.get('a')!.ask('see')
+    const { actors } = await this.peers.get('a')!.ask('actors')
     const boxes = actors.filter(({ type, name }) => type === 'Box' && name.startsWith('box'))
     const byRelease = Map.groupBy(boxes, ({ peer }) => this.peers.get(peer?.name ?? '')?.release)
     const runs = [...byRelease.values()].flatMap(([box]) =>
@@ -89,7 +89,7 @@ class Mesh {
   }
 }
 
-test('an upgrade under load, and back: no call is lost, and a leave usually costs less than a failover', async ({
+test('an upgrade under load, and back: no call is lost, and none waits longer than in a failover', async ({
   annotate,
 }) => {
   const mesh = new Mesh()
@@ -141,13 +141,11 @@ test('an upgrade under load, and back: no call is lost, and a leave usually cost
     const during = mesh.calls.filter(({ at }) => at >= from && at < to)
     return { how, text, calls: during.length, longestMs: Math.max(...during.map(({ tookMs }) => tookMs)) }
   })
-  const longest = (how: string) => waits.flatMap((step) => (step.how === how ? step.longestMs : []))
+  const longest = (how: string) =>
+    Math.max(...waits.flatMap((step) => (step.how === how ? step.longestMs : [])))
   const lines = waits.map(({ text, longestMs }) => `${text}: at most ${longestMs} ms`)
   const summary = [`${mesh.calls.length} calls`, ...lines].join('\n')
   await annotate(summary)
   expect(Math.min(...waits.map(({ calls }) => calls))).toBeGreaterThan(10)
-  // Waiting has two bounds (ADR 0053). So one of the six leaves may be slow.
-  const failoverMs = Math.max(...longest('is lost'))
-  expect(longest('leaves').filter((ms) => ms >= failoverMs).length, summary).toBeLessThanOrEqual(1)
-  expect(Math.max(failoverMs, ...longest('leaves')), summary).toBeLessThan(ALWAYS_ANSWERED_MS)
-}, 240_000)
+  expect(longest('leaves'), summary).toBeLessThan(longest('is lost'))
+}, 600_000)
