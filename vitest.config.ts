@@ -142,8 +142,8 @@ export default defineConfig({
     // For the hundreds of programs and threads that tests start, too: most of a start is loading and compiling.
     env: { NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/compiled') },
     // Real processes and real disks on a shared two-core machine: a hung test ends, a slow one does not fail.
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
+    testTimeout: 120_000,
+    hookTimeout: 120_000,
     projects: projects.map((test) => ({ extends: true, test })),
   },
 })

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { ALWAYS_ANSWERED_MS } from '../../testnet/bounds.ts'
 import { isWhole } from '../../testnet/view.ts'
 import type { ReleaseName } from './app.ts'
 import type { Call } from './peer.ts'
@@ -61,7 +62,7 @@ class Mesh {
   async replace(name: string, release: ReleaseName, how: 'leaves' | 'is lost'): Promise<void> {
     const old = this.peers.get(name)!
     await this.endCalls(old)
-    if (how === 'leaves') await old.ask('leave')
+    if (how === 'leaves') expect(await old.ask('leave')).toMatchObject({ handedOver: true })
     else {
       old.freeze()
       const other = this.peers.get(NAMES.find((each) => each !== name)!)!
@@ -148,4 +149,5 @@ test('an upgrade under load, and back: no call is lost, and none waits longer th
   await annotate(summary)
   expect(Math.min(...waits.map(({ calls }) => calls))).toBeGreaterThan(10)
   expect(longest('leaves'), summary).toBeLessThan(longest('is lost'))
+  expect(longest('is lost'), summary).toBeLessThan(ALWAYS_ANSWERED_MS)
 }, 600_000)
