@@ -173,6 +173,7 @@ test('a store that refuses is reported, the peer stays ready, and no credential 
   ]
   for (const each of refused)
     expect(each).toMatchObject({ code: 10, err: expect.stringContaining('it refuses the credentials') })
+  await vi.waitFor(async () => expect((await mesh('archive')).code).toBe(1), 30_000)
   const inAddress = `s3://${credentials.accessKeyId}:${credentials.secretAccessKey}@shop/mesh`
   const shown = [
     refused,

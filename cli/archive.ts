@@ -16,7 +16,7 @@ import {
 import type { CommandSpec, Run } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
-import { EXIT } from './helpers/exit-codes.ts'
+import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
 import { count, facts, wrap } from './helpers/output.ts'
 import { peerNames } from './helpers/peers.ts'
 
@@ -63,23 +63,25 @@ const takeOverCommand: CommandSpec = {
       'makes this mesh the successor of the one whose archive is at its address. Restores then give the state of this mesh, and the former timeline is deleted after the retention. The other mesh must be gone for good. To get its data back, use "mesh restore" instead',
     )
     await run.services.control(run.options().dataDir).send('POST /v1/archive/take-over')
-    return show(run)
+    await show(run) // It may still have the problem that this has ended.
+    return EXIT.ok
   },
 }
 
 export const archiveCommand: CommandSpec = {
   usage: 'archive',
   summary: 'Show or verify the continuous backup.',
-  details: 'Without a subcommand, it shows which moments of the running mesh can be restored.',
+  details:
+    'Without a subcommand, it shows which moments of the running mesh can be restored, and exits with 1 while the upload fails.',
   subcommands: [verifyCommand, takeOverCommand],
   run: show,
 }
 
-async function show(run: Run): Promise<undefined> {
+async function show(run: Run): Promise<ExitCode> {
   const { archive, members } = await run.services.control(run.options().dataDir).send('GET /v1/status')
   if (archive === undefined) {
     run.print(null, () => wrap(NONE))
-    return undefined
+    return EXIT.ok
   }
   const { address, timeline, problem } = archive
   const archiver = archive.archiver === undefined ? 'none yet' : (await peerNames(run, []))(archive.archiver)
@@ -93,7 +95,7 @@ async function show(run: Run): Promise<undefined> {
         ...(problem === undefined ? [] : [['problem', problem] as const]),
       ]) + (isAbsolute(address) && members > 1 ? wrap(note, '  ', '') : ''),
   )
-  return undefined
+  return problem === undefined ? EXIT.ok : EXIT.failed
 }
 
 function verifiedText(

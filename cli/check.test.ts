@@ -213,6 +213,36 @@ test('it finds stored work, jobs and types that have lost their code, and a layo
   expect(linesOf(await check(release, '--type', 'Mailer'))).toEqual(like(ofJob, ofMailer))
 })
 
+test('a higher version is warned of the stored work that has arguments', async () => {
+  class Order extends Actor {
+    override state = {}
+    place(euros: number): void {
+      this.workflows.start('pay', this._pay, euros)
+      this.schedule.after(3600_000, this._remind, euros)
+      this.schedule.after(3600_000, this._expire)
+    }
+    async _pay(flow: Workflow, _euros: number): Promise<void> {
+      await flow.until('paid', () => false)
+    }
+    _remind(_euros: number): void {}
+    _expire(): void {}
+  }
+  const { node, mesh, check } = await stage({ actors: { Account, Order } })
+  await node.actor(Order, 'o').place(20)
+  await node.migrate(Order)
+  const release = (members: string): string => `${account()}
+    export class Order extends Actor {
+      ${members}
+      state = {}
+      place() {} _pay() {} _remind() {} _expire() {}
+    }`
+  expect((await check(release(''))).warnings).toEqual([])
+  const { code, out } = await mesh(release('static version = 1; static migrate(state) { return state }'))
+  expect(out.match(/^\S+(?=: warning)/gm)).toEqual(['Order._pay', 'Order._remind'])
+  expect(out).toContain('no problems, 2 warnings')
+  expect(code).toBe(0)
+})
+
 test('the dead letter of a change needs its consumer', async () => {
   const handle = (changes: readonly { name: string }[]): void => {
     if (changes.some(({ name }) => name === 'ada')) throw new Error('cannot be searched')

@@ -33,6 +33,10 @@ const WORDS: Readonly<Record<Finding['kind'], (finding: Finding) => readonly [st
     `${counted(count, 'piece', 'pieces')} of stored work could not run`,
     'Keep it until that work is over. "mesh explain <type>/<name>" and "mesh dead-letters" show it.',
   ],
+  arguments: ({ count }) => [
+    `warning: ${counted(count, 'piece', 'pieces')} of stored work would run with the arguments of an earlier version`,
+    'migrate converts only states. If the shape of these arguments or of the results of steps has changed, keep this method for the old shape, and give new work a new method.',
+  ],
 }
 
 function findingText(finding: Finding): string {
@@ -57,13 +61,17 @@ function forecastText({ index, status, otherKeys, otherValues }: IndexForecast):
 }
 
 /** `at`: the time of the states, in wall-clock milliseconds. */
-export function checkText({ ok, actors, findings, indexes }: CheckReport, at: number | undefined): string {
+export function checkText(
+  { ok, actors, findings, warnings, indexes }: CheckReport,
+  at: number | undefined,
+): string {
   const states = `${counted(actors, 'state')}${at === undefined ? '' : ` as of ${new Date(at).toISOString()}`}`
   const verdict = ok ? 'no problems' : counted(findings.length, 'problem')
+  const warned = warnings.length > 0 ? `, ${counted(warnings.length, 'warning')}` : ''
   return [
-    ...findings.map(findingText),
+    ...[...findings, ...warnings].map(findingText),
     ...indexes.map(forecastText),
     indexes.length > 0 ? '\n' : '',
-    `Tried ${states}: ${verdict}. Nothing was changed.\n`,
+    `Tried ${states}: ${verdict}${warned}. Nothing was changed.\n`,
   ].join('')
 }

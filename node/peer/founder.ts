@@ -181,7 +181,7 @@ function filledArchive({ url }: CheckedArchive, { directory, options }: FounderP
   const command = `mesh restore ${quote(url)} --take-over --data-dir ${quote(directory.path)}${key}`
   return new DataDirectoryError(
     'DATA_DIR_EMPTY',
-    `${directory.path} has no mesh, but the archive ${url} has one, so no empty mesh is founded. If that mesh still runs, join it. If it is gone, run "${command}" and start again, or start with --archive-restore (restore: true). To begin anew on purpose, give the archive another address`,
+    `${directory.path} has no mesh, but the archive ${url} has one, so no empty mesh is founded. If that mesh still runs, join it. If it is gone, run "${command}" and start again, or start with --archive-restore (restore: true, MESH_ARCHIVE_RESTORE=1). To begin anew on purpose, give the archive another address`,
   )
 }
 

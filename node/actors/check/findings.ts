@@ -21,6 +21,7 @@ const KINDS = [
   'duplicate',
   'keys',
   'work',
+  'arguments',
 ] as const
 
 export interface Problem {
@@ -64,6 +65,8 @@ export interface CheckReport {
   /** The number of states that were tried. */
   readonly actors: number
   readonly findings: readonly Finding[]
+  /** What only a person can judge. It does not count for `ok`. */
+  readonly warnings: readonly Finding[]
   readonly indexes: readonly IndexForecast[]
 }
 
@@ -156,15 +159,18 @@ export class Findings {
   }
 
   report(): CheckReport {
-    const findings = [...this.#found.values()].sort(
+    const all = [...this.#found.values()].sort(
       (a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || compareIds(a.subject, b.subject),
+    )
+    const { findings = [], warnings = [] } = Object.groupBy(all, ({ kind }) =>
+      kind === 'arguments' ? 'warnings' : 'findings',
     )
     const isComplete = !findings.some(({ kind }) => kind === 'crash')
     const indexes = Array.from(this.#indexes, ([index, tally]) => {
       const { otherKeys, otherValues } = tally
       return { index, status: isComplete ? this.#statusOf(tally) : 'unknown', otherKeys, otherValues }
     })
-    return { ok: findings.length === 0, isComplete, actors: this.#actors, findings, indexes }
+    return { ok: findings.length === 0, isComplete, actors: this.#actors, findings, warnings, indexes }
   }
 
   #statusOf({ next, old, otherKeys, otherValues }: IndexTally): IndexForecast['status'] {

@@ -1,7 +1,7 @@
 // Tries a release on stored actors, apart from any mesh. It runs what a start runs before `onActivate`: `migrate`, the
 // constructor and `loadState`, and also the schema and the index functions. It never runs a hook or a method.
 
-import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Replayed } from '../../../checkpoint/records/replay.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
@@ -39,10 +39,13 @@ interface Work {
   readonly what: string
   readonly target: ActorKey
   readonly method: string
+  readonly args: Uint8Array
   readonly isOwn: boolean
   /** The name of the consumer that it needs instead of a method. */
   readonly consumer?: string | undefined
 }
+
+const EMPTY_LIST_BYTES = encode([]).length
 
 /** A constructor cannot await a call, so one that never ends does not disturb it. */
 const never = (): Promise<never> => new Promise(() => {})
@@ -64,6 +67,8 @@ export class Release {
   readonly #types: ActorTypes
   readonly #isChecked: (type: string) => boolean
   readonly #reachable: Reachable
+  /** The types to which this release gives a higher version. */
+  readonly #raised = new Set<string>()
   #services: OpenServices | undefined
   #wantsServices = false
 
@@ -104,7 +109,7 @@ export class Release {
     return outlineOf(this.#types.all.filter(({ name }) => this.#isChecked(name)))
   }
 
-  /** The problems that depend on no single actor. */
+  /** The problems that depend on no single actor. It comes before {@link try}. */
   problemsWith(registry: RegistryState): readonly Problem[] {
     const problems: Problem[] = []
     for (const info of this.#types.all.filter(({ name }) => this.#isChecked(name))) {
@@ -112,6 +117,7 @@ export class Release {
       if (conflict !== undefined) problems.push({ kind: 'layout', subject: info.name, why: conflict })
       const migration = registry.shards.types.get(info.name)?.migration
       const version = migration?.version ?? info.version
+      if (version < info.version) this.#raised.add(info.name)
       if (version < info.version && !hasEnded(migration) && livingIn(shardsOfType(registry, info.name)) > 0)
         problems.push(unendedMigration(info.name, version))
     }
@@ -183,7 +189,7 @@ export class Release {
     }
   }
 
-  #problemWith({ what, target, method, isOwn, consumer }: Work): Problem | undefined {
+  #problemWith({ what, target, method, args, isOwn, consumer }: Work): Problem | undefined {
     const type = typeOfActor(target)
     if (!this.#isChecked(type) || method.startsWith('#')) return undefined // the runtime's own
     if (consumer !== undefined)
@@ -191,7 +197,11 @@ export class Release {
         ? undefined
         : { kind: 'work', subject: method, why: `${what} needs it, but the release has no such consumer` }
     const info = this.#types.find(type)
-    if ((isOwn ? info?.allMethods : info?.methods)?.has(method)) return undefined
+    if ((isOwn ? info?.allMethods : info?.methods)?.has(method)) {
+      // Who changes the shape of a state often changes that of the arguments too. Types are gone at run time, so it may be fine.
+      const mayDiffer = this.#raised.has(type) && args.length > EMPTY_LIST_BYTES
+      return mayDiffer ? { kind: 'arguments', subject: `${type}.${method}`, why: what } : undefined
+    }
     const lack = info === undefined ? `no class ${type}` : 'no such method'
     return {
       kind: 'work',
@@ -202,19 +212,25 @@ export class Release {
 }
 
 function* workOf(actor: ActorKey, { taskQueue, state, absence }: Replayed): Iterable<Work> {
-  for (const { target, method, origin } of taskQueue.sends())
-    yield { what: `a waiting send to ${target}`, target, method, isOwn: origin?.alarm !== undefined }
+  for (const { target, method, args, origin } of taskQueue.sends())
+    yield { what: `a waiting send to ${target}`, target, method, args, isOwn: origin?.alarm !== undefined }
   if (absence !== undefined) return // It only delivers its last sends.
-  const own = (what: string, method: string): Work => ({ what, target: actor, method, isOwn: true })
-  for (const { id, method } of taskQueue.alarms()) yield own(`the alarm "${id}"`, method)
-  for (const { method } of taskQueue.calls()) yield own('an unfinished call', method)
+  const own = (what: string, { method, args }: Pick<Work, 'method' | 'args'>): Work => ({
+    what,
+    target: actor,
+    method,
+    args,
+    isOwn: true,
+  })
+  for (const alarm of taskQueue.alarms()) yield own(`the alarm "${alarm.id}"`, alarm)
+  for (const call of taskQueue.calls()) yield own('an unfinished call', call)
   for (const head of taskQueue.workflows.heads)
-    for (const { id, method } of head.next ? [head, head.next] : [head])
-      yield own(`the workflow "${id}"`, method)
+    for (const workflow of head.next ? [head, head.next] : [head])
+      yield own(`the workflow "${workflow.id}"`, workflow)
   if (actor !== DEAD_LETTERS) return
-  for (const { id, target, method, origin, consumer } of lettersIn(state)) {
+  for (const { id, target, method, args, origin, consumer } of lettersIn(state)) {
     const isOwn = (origin.alarm ?? origin.workflow) !== undefined
-    yield { what: `dead letter ${id}, for ${target},`, target, method, isOwn, consumer }
+    yield { what: `dead letter ${id}, for ${target},`, target, method, args, isOwn, consumer }
   }
 }
 
