@@ -175,7 +175,8 @@ class Soak {
     return {
       memoryMiB: seen.reduce((sum, { rss }) => sum + rss, 0) / 2 ** 20,
       callerMiB: process.memoryUsage.rss() / 2 ** 20,
-      diskMiB: seen.flatMap(({ used }) => Object.values(used)).reduce((sum, bytes) => sum + bytes) / 2 ** 20,
+      diskMiB: seen.reduce((sum, { used }) => sum + used.journals + used.registry + used.other, 0) / 2 ** 20,
+      retainedMiB: seen.reduce((sum, { used }) => sum + used.retained, 0) / 2 ** 20,
       registryKiB: Math.max(...seen.map(({ used }) => used.registry)) / 1024,
       journals: Math.max(...seen.map(({ journals }) => journals)),
     }
