@@ -54,6 +54,16 @@ test('it serves the gateway of its module, with a PublicError from a worker, and
   expect((await ended).code).toBe(0)
 })
 
+test('a module without node_modules gets the adapters too, also in a worker', async () => {
+  const adapters = `
+import { authActors } from 'actor-mesh/better-auth'
+import { langGraphActors } from 'actor-mesh/langgraph'
+Door.prototype.look = () => [authActors, langGraphActors].every(Boolean)`
+  const { url, ended } = start(ACTORS + GATEWAY + adapters)
+  expect(await Promise.race([url, ended])).toEqual(expect.any(String))
+  expect(await (await fetch(`${await url}/doors/front/look`, { method: 'POST' })).json()).toBe(true)
+})
+
 test('it says what is missing', async () => {
   expect((await start(ACTORS).ended).printed).toContain('describes no gateway')
   expect((await cli(['node', '--http', '0'])).err).toContain('--http needs --actors')

@@ -2,22 +2,27 @@
 
 import { IN_A_BUNDLE } from './peer/platform/system.ts'
 
-/** The modules that are loaded by name: by an app, or as the program of a process or a thread. */
-export const ENTRIES = {
-  index: 'node/index.ts',
+/** What an app imports as `actor-mesh/<name>`. */
+export const SUBPATHS = {
   http: 'node/web/http/index.ts',
   client: 'node/web/client/index.ts',
   react: 'node/web/react/index.ts',
   server: 'node/adapters/index.ts',
   'better-auth': 'node/adapters/better-auth/index.ts',
   next: 'node/adapters/next/index.ts',
-  'next-cluster': 'node/adapters/next/cluster.ts',
   langgraph: 'node/adapters/langgraph/index.ts',
   vite: 'node/adapters/vite.ts',
   register: 'node/adapters/register.ts',
   otel: 'node/ops/otel/index.ts',
   test: 'testnet/in-process/index.ts',
   testnet: 'testnet/index.ts',
+} as const
+
+/** The modules that are loaded by name: by an app, or as the program of a process or a thread. */
+export const ENTRIES = {
+  index: 'node/index.ts',
+  ...SUBPATHS,
+  'next-cluster': 'node/adapters/next/cluster.ts',
   worker: 'node/actors/worker/main.ts',
   'index-in-worker': 'node/actors/worker/entry.ts',
   framework: 'node/actors/loader/framework.ts',

@@ -14,7 +14,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { ENTRIES } from '../node/entries.ts'
+import { ENTRIES, SUBPATHS } from '../node/entries.ts'
 import { ADAPTERS } from './package/apps.ts'
 import { install, manifestOf, ROOT } from './package/install.ts'
 import { publicApi } from './public-api.ts'
@@ -190,6 +190,11 @@ test('it has every entry, and the documents for its users', () => {
   const entries = Object.values(ENTRIES).map((path) => `dist/${path.replace(/ts$/, 'js')}`)
   const files = [...entries, 'docs/reference/api.md', 'docs/guide', 'docs/operating', 'docs/guarantees.md']
   expect(files.filter((file) => !existsSync(join(installed, file)))).toEqual([])
+})
+
+test('the loader of apps knows each subpath that it exports', () => {
+  const known = ['.', './package.json', ...Object.keys(SUBPATHS).map((name) => `./${name}`)]
+  expect(Object.keys(manifestOf(installed).exports).sort()).toEqual(known.sort())
 })
 
 test('its llms.txt leads to documents that it has', () => {

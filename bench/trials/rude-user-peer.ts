@@ -4,7 +4,6 @@
 import { randomBytes, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { registerHooks } from 'node:module'
 import type { AddressInfo } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import type { Auth } from 'better-auth'
@@ -54,14 +53,6 @@ class Note extends Actor {
 const text = z.string().max(2000)
 
 const TRACKER = new URL('../../examples/tracker/', import.meta.url)
-// The tracker is not installed, so it gets the adapters of this package from here.
-registerHooks({
-  resolve: (specifier, context, next) =>
-    next(
-      specifier,
-      specifier.startsWith('actor-mesh/') ? { ...context, parentURL: import.meta.url } : context,
-    ),
-})
 const app = await new AppSource(fileURLToPath(`${TRACKER}mesh.ts`)).load()
 const ofTracker = app.gateway as GatewayOptions
 

@@ -81,7 +81,7 @@ const typed = (version: string): Setup => ({
     'node adapters.mjs && node adapters.cjs',
   ],
   app: 'node app.cjs',
-  note: '`skipLibCheck: false`, `module: nodenext`; all entries, from ESM and CommonJS. Those for Better Auth and LangGraph with `skipLibCheck`, because the types of Better Auth name a module of Bun',
+  note: 'all entries, from ESM and CommonJS; those for Better Auth and LangGraph with `skipLibCheck`',
 })
 
 const bundled = (name: string, options: string, out: string): Setup => ({

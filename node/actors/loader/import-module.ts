@@ -1,7 +1,7 @@
 // Imports a module of an app as a bundler would understand it (ADR 0080). Node.js still loads each file by itself, so
 // packages are shared with the rest of the process. Two hooks help it, and only with what the app's module leads to.
 //
-// The module can be anywhere. In it, `import … from 'actor-mesh'` resolves to this copy of the package. So it needs no
+// The module can be anywhere. In it, `actor-mesh` and its subpaths resolve to this copy of the package. So it needs no
 // node_modules of its own, and the process never has two Actor classes.
 
 import { hash } from 'node:crypto'
@@ -10,7 +10,7 @@ import { realpathSync } from 'node:fs'
 import modules, { type LoadFnOutput, type ResolveFnOutput, type ResolveHookSync } from 'node:module'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { refuseOtherRuntimes } from '../../api/runtimes.ts'
-import { ENTRIES, type Entry, entryUrl } from '../../entries.ts'
+import { ENTRIES, type Entry, entryUrl, SUBPATHS } from '../../entries.ts'
 import { type Compiled, compile, isCode, isLoadable, isTypeScript, type Source } from './compile.ts'
 import { frameworkAliases, importByFramework } from './framework.ts'
 import { isOfThisPackage, isOwn, Project } from './project.ts'
@@ -198,10 +198,12 @@ function registerHooks(main: Entry): void {
   for (const entry of Object.keys(ENTRIES) as Entry[])
     for (const isBuilt of [true, false])
       running.set(entryUrl(entry, isBuilt), entryUrl(entry === 'index' ? main : entry))
+  const named = new Map([['actor-mesh', main]])
+  for (const entry of Object.keys(SUBPATHS) as Entry[]) named.set(`actor-mesh/${entry}`, entry)
   modules.registerHooks({
     resolve(specifier, context, next) {
-      if (specifier === 'actor-mesh') return { url: entryUrl(main), shortCircuit: true }
-      if (specifier === 'actor-mesh/http') return { url: entryUrl('http'), shortCircuit: true }
+      const entry = named.get(specifier)
+      if (entry !== undefined) return { url: entryUrl(entry), shortCircuit: true }
       const found =
         imports.get(context.parentURL)?.resolve(specifier, context, next) ?? next(specifier, context)
       const url = running.get(found.url)
