@@ -8,16 +8,15 @@ export async function* exportOf(node: MeshNode, user: User) {
   const account = await node.actor(Person, user.id).view()
   yield { account }
 
+  const read = async (id: string) => ({ id, ...(await node.actor(Ticket, id).view(user)) })
   let after: string | undefined
   for (const team of account.teams)
     do {
       // By name, and not by the index: there a ticket that is closed meanwhile would move to another page.
-      const page = await node.actors({ type: Ticket, prefix: `${team.id}_`, after })
+      const page = await node.actors({ type: Ticket, prefix: `${team.id}_`, limit: 20, after })
       if (page.unreadable) throw new Error('Some tickets are out of reach.')
-      for (const { name } of page.actors) {
-        const ticket = await node.actor(Ticket, name).view(user).catch(ifMissing)
-        if (ticket) yield { ticket: { id: name, ...ticket } }
-      }
+      const tickets = await Promise.all(page.actors.map(({ name }) => read(name).catch(ifMissing)))
+      for (const ticket of tickets) if (ticket) yield { ticket }
       after = page.next
     } while (after)
 
