@@ -197,14 +197,15 @@ test('[link-ends-forwarding]: forwarding ends once the link works, however many 
 
 test('a lost call is repeated after three seconds, whatever wakes it meanwhile', async () => {
   const at = await meshOf(5)
-  const { caller, other } = await placed(at)
+  const { caller } = await placed(at)
   const { network, clock } = at.mesh
   network.chaos = (_from, _to, what) => (what === 'frame' ? { lost: true } : undefined)
   clock.set(2000, () => {
     network.chaos = undefined
-    network.reset(caller, other)
   })
   void at.send(caller, 'a', 'size') // its repetition wakes the next one, a moment too early
   await clock.run(50)
-  expect(await took(at, () => at.call(caller, 'a', 'size'))).toBeLessThan(3200)
+  const ms = await took(at, () => at.call(caller, 'a', 'size'))
+  expect(ms).toBeGreaterThan(2900) // Otherwise something else has repeated it.
+  expect(ms).toBeLessThan(3200)
 })

@@ -2,6 +2,7 @@
 
 import { expect, test, vi } from 'vitest'
 import { Cipher } from '../checkpoint/records/cipher.ts'
+import type { PeerId } from '../mesh/ids.ts'
 import type { Command } from '../mesh/registry/types.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import type { EraseOptions } from '../node/api/node.ts'
@@ -58,6 +59,13 @@ async function stage(cipher?: Cipher) {
       for (const id of ids) await mesh.start(id)
       await mesh.clock.run(8000)
     },
+    loseReportsOf(id: PeerId): void {
+      const { driver } = mesh.peers.get(id)!
+      const command = driver.command.bind(driver)
+      vi.spyOn(driver, 'command').mockImplementation((each, ms) =>
+        each.kind === 'erasable' ? new Promise(() => {}) : command(each, ms),
+      )
+    },
     async nextWeek(): Promise<void> {
       for (const { clock } of at.live) clock.jump(8 * 24 * 3600_000)
       await mesh.clock.run(25_000)
@@ -94,16 +102,25 @@ test('[one-segment-at-a-time]: while a backup keeps all journals, one is copied,
   await on.expectAllBut()
 })
 
+test('[deletion-is-reported]: the loss of a host stands for its report', async () => {
+  const on = await stage()
+  await on.nextWeek()
+  // Also those of the others, who report a tombstone if they happen to copy it.
+  for (const id of on.at.ids) on.loseReportsOf(id)
+  await on.remove('s100')
+  expect(on.at.registry().erasure.neededAt).toBeUndefined()
+  on.at.mesh.kill(on.at.owner('s100'))
+  await on.at.mesh.clock.run(8000)
+  expect(on.at.registry().erasure.neededAt).toBeDefined()
+})
+
 test('[deletion-is-reported]: a mesh at rest writes nothing, once it has erased a deletion whose report was lost', async () => {
   const on = await stage()
   const { at } = on
   await on.nextWeek()
   expect(at.registry().erasure.neededAt).toBeUndefined()
-  const { driver, id } = at.mesh.peers.get(at.owner('s100'))!
-  const command = driver.command.bind(driver)
-  vi.spyOn(driver, 'command').mockImplementation((each, ms) =>
-    each.kind === 'erasable' ? new Promise(() => {}) : command(each, ms),
-  )
+  const id = at.owner('s100')
+  on.loseReportsOf(id)
   await on.remove('s100')
   await on.restart(true, [id])
   await on.nextWeek()

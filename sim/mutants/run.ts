@@ -78,6 +78,7 @@ async function hunt(mutant: Mutant, sandbox: Sandbox): Promise<Finding> {
   const row = (rest: Partial<Finding>): Finding => {
     const seconds = Math.round((performance.now() - began) / 100) / 10
     say(`${name}: ${rest.by ?? 'NOT CAUGHT'} (${rest.after ?? ''}, ${seconds} s)`)
+    if (rest.why !== undefined) say(rest.why) // The table may be half an hour away.
     return { name, rule, breaks, seconds, ...rest }
   }
   sandbox.apply(mutant.patch)

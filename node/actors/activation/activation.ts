@@ -495,12 +495,13 @@ export class Activation {
     this.#activator.loaded()
     if (this.log.now?.taskQueue.decisions.length) void this.#outcomes.delivered()
     const { living } = this.log
+    if (living === undefined) return
     const isPaused = this.#init.services.taskQueue.isPaused(this.entry.key)
-    if (isPaused && living?.wakeAt === 0 && living.taskQueue.sendCount > 0) this.#send('due') // [pause-splits-no-work]
-    if (living === undefined || living.wakeAt !== undefined) return
-    // The actor was awake at its last owner, and may have work to do.
     const { sendCount, callCount, prepared } = living.taskQueue
     const isHalfDone = sendCount + callCount > 0 || prepared !== undefined // [pause-splits-no-work]
+    if (isPaused && living.wakeAt === 0 && isHalfDone) this.#send('due')
+    if (living.wakeAt !== undefined) return
+    // The actor was awake at its last owner, and may have work to do.
     this.#hasPausedWork = !isHalfDone && isPaused
     if (!this.#hasPausedWork) this.#send('due')
   }
