@@ -105,18 +105,22 @@ describe.each([
   ['a move', moveAway],
   ['a crash', loseOwner],
 ])('after %s', (_, change) => {
-  test('[record-says-when-due]: only an actor with an alarm starts, at its time', async () => {
-    const at = await stage()
-    await fill(at, 20)
-    await at.call(at.head, 'a', 'arm', 'x', 6000)
-    started.length = 0
-    await change(at)
-    await at.mesh.clock.run(2000)
-    expect(started).toEqual([])
-    await at.mesh.clock.run(4500)
-    expect(started).toEqual(['a'])
-    expect(await at.tokens(at.head, 'a')).toEqual(['x', 'x.rung'])
-  })
+  test.each([0, IDLE_MS])(
+    '[record-says-when-due]: only an actor with an alarm starts, at its time, idleMs %i',
+    async (idleMs) => {
+      const at = await stage({ idleMs })
+      await fill(at, 20)
+      await at.call(at.head, 'a', 'arm', 'x', 6000 + 3 * idleMs)
+      await at.mesh.clock.run(3 * idleMs)
+      started.length = 0
+      await change(at)
+      await at.mesh.clock.run(2000)
+      expect(started).toEqual([])
+      await at.mesh.clock.run(4500)
+      expect(started).toEqual(['a'])
+      expect(await at.tokens(at.head, 'a')).toEqual(['x', 'x.rung'])
+    },
+  )
 
   test('[record-says-when-due]: a send is delivered without a call to its sender', async () => {
     const at = await stage()
