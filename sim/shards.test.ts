@@ -339,7 +339,7 @@ test('[newest-record-sets-due] [wake-progress-is-durable]: each alarm of a sleep
   await at.call(zero, 'twice', 'arm', 'y', 40_000)
   await at.call(zero, 'late', 'arm', 'x', 38_000)
   await at.call(zero, 'later', 'arm', 'x', 39_000)
-  await at.call(zero, 'cancelled', 'every', 'x', 36_000)
+  await at.call(zero, 'cancelled', 'every', 'x', 38_500) // Between valid alarms, so that no cursor skips it.
   await fill(at)
   await at.call(zero, 'cancelled', 'cancel', 'x')
   started.length = 0

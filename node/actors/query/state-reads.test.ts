@@ -100,20 +100,24 @@ test('[states-are-fresh]: an owner that was replaced without knowing it gives no
   expect(await mesh.await(read)).toMatchObject([{ at: 7 }])
 })
 
-test('[reads-wait-for-outcome]: who has seen one part of a transaction sees the other, too', async () => {
-  const { mesh, ticket, moveTo, states } = await stage(2)
-  await moveTo('b', 't0')
-  await moveTo('c', 't1')
-  for (let ms = 0; ms < 60; ms++) {
-    const given = ticket('t0').give('t1')
-    await mesh.await(sleep(mesh.node('a').clock, ms / 2))
-    const [from] = await mesh.await(mesh.node('b').runtime.queries.states(Ticket, ['t0']))
-    const [to] = await mesh.await(mesh.node('c').runtime.queries.states(Ticket, ['t1']))
-    expect(from!.coins + to!.coins, `${ms}`).toBeGreaterThanOrEqual(20)
-    await mesh.await(given)
-  }
-  expect(await mesh.await(states(Ticket, ['t0', 't1']))).toMatchObject([{ coins: -50 }, { coins: 70 }])
-})
+test.each([true, false])(
+  '[reads-wait-for-outcome]: who has seen one part of a transaction sees the other, too; with rows: %s',
+  async (isOpen) => {
+    const { mesh, ticket, moveTo, states } = await stage(2)
+    for (const name of ['t0', 't1']) await mesh.await(ticket(name).set({ isOpen }))
+    await moveTo('b', 't0')
+    await moveTo('c', 't1')
+    for (let ms = 0; ms < 60; ms++) {
+      const given = ticket('t0').give('t1')
+      await mesh.await(sleep(mesh.node('a').clock, ms / 2))
+      const [from] = await mesh.await(mesh.node('b').runtime.queries.states(Ticket, ['t0']))
+      const [to] = await mesh.await(mesh.node('c').runtime.queries.states(Ticket, ['t1']))
+      expect(from!.coins + to!.coins, `${ms}`).toBeGreaterThanOrEqual(20)
+      await mesh.await(given)
+    }
+    expect(await mesh.await(states(Ticket, ['t0', 't1']))).toMatchObject([{ coins: -50 }, { coins: 70 }])
+  },
+)
 
 test.each([
   ['leaves the index', { isOpen: false }, ['t4', 't2', 't1']],
