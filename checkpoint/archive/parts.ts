@@ -8,7 +8,8 @@
 // - [keys-require-tags] A reader with keys takes only parts that one of them has encrypted, because a forger can write plain ones.
 
 import { createHash } from 'node:crypto'
-import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
+// Not by their names: a Node.js without zstd would fail here, before it is told that it is too old.
+import zlib from 'node:zlib'
 import { freeBuffer } from '../free-buffer.ts'
 import { decode, encode } from '../records/codec.ts'
 import type { Keyring } from '../records/keyring.ts'
@@ -25,7 +26,7 @@ const KEY_ID_BYTES = 16
 export const HASH_BYTES = 16
 /** Parts with no more than this between them are fetched with one request. */
 const SKIPPED_BYTES = 16 * 1024
-const FASTEST = { [constants.ZSTD_c_compressionLevel]: 1 }
+const FASTEST = { [zlib.constants.ZSTD_c_compressionLevel]: 1 }
 /** Far above the largest block, and the catalog of a week of heavy writing. Without a key, a forger chooses the size. */
 const MOST_BYTES = 256 * 1024 * 1024
 /** Smaller buffers may be parts of a pool. */
@@ -91,7 +92,7 @@ export class PartStore {
     const content = encode(value, bytes)
     const { length } = content
     // With the size, zstd takes less than half the time. Another thread would cost more than it saves.
-    const packed = zstdCompressSync(content, {
+    const packed = zlib.zstdCompressSync(content, {
       params: FASTEST,
       pledgedSrcSize: length,
       chunkSize: length + 1024,
@@ -109,7 +110,7 @@ export class PartStore {
     const packed = this.#decrypted(object, stored, label)
     const value = tryRead(() => {
       const chunkSize = Math.max(packed.length + 1024, Math.min(4 * packed.length, 256 * 1024))
-      const content = zstdDecompressSync(packed, { maxOutputLength: MOST_BYTES, chunkSize })
+      const content = zlib.zstdDecompressSync(packed, { maxOutputLength: MOST_BYTES, chunkSize })
       const decoded = decode(content)
       free(content)
       return reader(decoded)

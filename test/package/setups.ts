@@ -173,7 +173,10 @@ export const SETUPS: readonly Setup[] = [
   onNode('26.15.1', '26'),
   {
     ...onNode('20.20.2', '20'),
-    steps: [],
+    // An import of a name that it lacks would fail before any check runs.
+    steps: ['http', 'server', 'test', 'testnet', 'register', 'vite', 'next'].map(
+      (entry) => `node --import actor-mesh/${entry} -e '' 2>&1 | grep -q '^Error: actor-mesh needs Node'`,
+    ),
     refusal: 'actor-mesh needs Node 22.18 or newer',
   },
   managed(
