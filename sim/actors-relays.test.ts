@@ -206,6 +206,6 @@ test('a lost call is repeated after three seconds, whatever wakes it meanwhile',
   void at.send(caller, 'a', 'size') // its repetition wakes the next one, a moment too early
   await clock.run(50)
   const ms = await took(at, () => at.call(caller, 'a', 'size'))
-  expect(ms).toBeGreaterThan(2900) // Otherwise something else has repeated it.
+  expect(ms).toBeGreaterThanOrEqual(3000) // Otherwise something else has repeated it.
   expect(ms).toBeLessThan(3200)
 })
