@@ -61,6 +61,12 @@ class Account extends Actor<{ balance: number }> {
     this.state.balance--
     void this.context.actor(Account, to).send.receive()
   }
+  async tip(waiter: string, cook: string): Promise<void> {
+    this.state.balance -= 2
+    await this.context.actor(Account, waiter).receive()
+    await slowPart()
+    await this.context.actor(Account, cook).receive()
+  }
   receive(): void {
     this.state.balance++
   }
@@ -143,6 +149,10 @@ class Restore extends AppRun {
     await this.call('Account', 'ada', 'pay', 'shop')
     await this.call('Listener', 'one', 'listen')
     await this.call('Note', 'one', 'write', 'text')
+    await this.ask(async (runtime) => {
+      const bob = runtime.ref('Account', 'bob').with({ idempotencyKey: 'dinner' })
+      bob.tip!('waiter', 'cook').catch(() => {}) // The restore ends its caller.
+    })
     await this.pause(3000)
     const restore = await this.backUp()
     outside = []
@@ -209,6 +219,15 @@ test('[pause-splits-no-work]: a send arrives, and a job runs if somebody asks fo
 test('[pause-splits-no-work]: so does the send of an actor that has slept for lack of memory', async () => {
   const look = async (run: Restore) => expect(await run.call('Account', 'shop', 'balance')).toBe(11)
   await new Restore(1, look, 1).play()
+})
+
+test.each([1, 3])('[pause-splits-no-work]: an entered call finishes, on %i peers', async (size) => {
+  await new Restore(size, async (run) => {
+    // The cook comes first, because a call to Bob would start him in any case.
+    expect(await run.call('Account', 'cook', 'balance')).toBe(11)
+    expect(await run.call('Account', 'waiter', 'balance')).toBe(11)
+    expect(await run.call('Account', 'bob', 'balance')).toBe(8)
+  }).play()
 })
 
 test.each([
