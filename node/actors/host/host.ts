@@ -364,20 +364,25 @@ export class Host {
   }
 
   member({ actor, epoch }: Name): Promise<Member | null> {
-    return this.withSettled(actor, async ({ shard, last, activation }) => {
+    return this.withSettled(actor, async ({ shard, last }) => {
       if (this.#openShard(actor, epoch) === undefined) throw new Error('does not have its shard at present')
       const member = last && {
         incarnation: last.incarnation,
         absence: last.absence,
         ...(last.isHalted && { isHalted: true }),
       }
-      const log = activation?.log.now
-      await Promise.all([
-        log?.whenDurable(log.existenceChanged),
-        this.#init.journals.confirm(shard.options.class),
-      ])
+      await this.#confirmExistence(actor, shard)
       return member ?? null
     })
+  }
+
+  /**
+   * Resolves when others may learn which incarnation the name has here: its creation or deletion is durable, and no other
+   * owner has taken over. A creation that is lost with this host would look like a deletion to them.
+   */
+  async #confirmExistence(actor: ActorKey, { options }: ShardEntry | ActorEntry): Promise<void> {
+    const log = this.#residents.inMemory(actor)?.activation?.log.now
+    await Promise.all([log?.whenDurable(log.existenceChanged), this.#init.journals.confirm(options.class)])
   }
 
   /** The attempt must not begin here any more, whatever has happened to it so far. */
@@ -435,15 +440,15 @@ export class Host {
     }
     const error = last?.absence === 'stopped' ? wasStopped(actor) : notFound(actor, info.creates)
     // Another owner may have created it by now.
-    return this.#init.journals.confirm(shard.options.class).then(
+    return this.#confirmExistence(actor, shard).then(
       () => Promise.reject(error),
       () => NOT_HERE,
     )
   }
 
   watchable(entry: ActorEntry): Watchable {
-    const { mesh, journals } = this.#init
-    const { key, epoch, incarnation, options } = entry
+    const { mesh } = this.#init
+    const { key, epoch, incarnation } = entry
     const { hasStandIns, creates } = this.#init.types.find(typeOfActor(key))!
     // [input-outlasts-errors]
     const showAbsence = async (feed: Feed): Promise<boolean> => {
@@ -471,7 +476,7 @@ export class Host {
         if (activation?.log.now?.taskQueue.prepared) return activation.resolved()
         return activation?.branch?.isVoting ? activation.branch.ended : undefined
       },
-      confirm: () => journals.confirm(options.class),
+      confirm: () => this.#confirmExistence(key, entry), // [watch-only-committed]
       losses: () => (mesh.registry?.lostOrdinals.length ?? 0) + (this.#residents.shardOf(key)?.losses ?? 0),
     }
   }

@@ -150,6 +150,25 @@ describe('what is shown', () => {
     },
   )
 
+  test('[watch-only-committed]: a presence outlasts a creation that is lost with its host', async () => {
+    const mesh = runtimeMesh(1)
+    for (const name of ['a', 'b', 'c']) await mesh.add(name, [Room])
+    await mesh.await(mesh.node('a').runtime.ref(Room, 'x').count())
+    const host = mesh.hostOf(KEY)
+    const room = mesh.node(host === 'a' ? 'b' : 'a').runtime.ref(Room, 'x')
+    const ended = vi.fn()
+    void room.presence('ada').ended.then(ended)
+    await mesh.clock.run(500)
+    mesh.lose(['append'], host)
+    const posted = room.post('first')
+    await mesh.clock.run(500)
+    mesh.crash(host)
+    await mesh.await(posted) // Its retry creates another incarnation.
+    await mesh.clock.run(5000)
+    expect(ended).not.toHaveBeenCalled()
+    expect(mesh.node(mesh.hostOf(KEY)).runtime.watches.served).toBe(1)
+  })
+
   test('[one-pass-at-a-time], [passes-are-throttled]: many watchers cost one run every 20 ms, and the last change arrives', async () => {
     const { mesh, at, host, near, far, run } = await stage()
     const all = [host, near, far].flatMap((name) =>

@@ -3,7 +3,7 @@
 // these passes (live-query.ts).
 //
 // - [watch-only-committed] No result leaves before the record of its state is acknowledged. So no failover takes a
-//   value back.
+//   value back. Even an update without a result, as that of a presence, names the incarnation, and waits for its creation.
 // - [one-pass-at-a-time] One pass runs at a time, on states that only move forward, and another follows if anything
 //   changed after it began. So values never go back, and the newest arrives.
 // - [passes-are-throttled] A pass begins at most every 20 ms, and runs each method with equal arguments once. Otherwise
@@ -61,7 +61,8 @@ export interface Watchable {
   /** If the actor has voted in a transaction: resolves when it has the outcome. */
   decided(): Promise<void> | undefined
   /**
-   * Resolves when replicas have said, after this call, that this boot's journal is not sealed.
+   * Resolves when replicas have said, after this call, that this boot's journal is not sealed, and when the actor's creation
+   * is durable.
    */
   confirm(): Promise<void>
   /** See {@link UpdateFrame.losses}. */
