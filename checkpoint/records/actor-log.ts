@@ -196,9 +196,9 @@ export class ActorLog implements RecordSource {
   keys: KeyTable | undefined
   /** Set when the actor is passivated, and cleared when it wakes or changes [record-says-when-due]. */
   wakeAt: number | undefined
-  /** For a tombstone: when the actor ended. */
-  readonly endedAt: number | undefined
+  #endedAt: number | undefined
   #absence: Absence | undefined
+  #existenceChanged = 0
   /** The place of the last record that has changed the state or the existence. Until it is acknowledged, its sequence. */
   #changedAt: Place | number
   /** Every record carries this tally until record `sequence` is acknowledged. */
@@ -283,7 +283,7 @@ export class ActorLog implements RecordSource {
     this.keys = keys
     this.#init = init
     this.#absence = absence
-    this.endedAt = endedAt
+    this.#endedAt = endedAt
     this.#changedAt = changedAt
     this.wakeAt = wakeAt
     this.#wakeAtWritten = wakeAt
@@ -315,6 +315,10 @@ export class ActorLog implements RecordSource {
   get absence(): Absence | undefined {
     return this.#absence
   }
+  /** See {@link Tags.endedAt}. */
+  get endedAt(): number | undefined {
+    return this.#endedAt
+  }
   /** See {@link Tags.changedAt}. Undefined while that record is not acknowledged. */
   get changedAt(): Place | undefined {
     return typeof this.#changedAt === 'number' ? undefined : this.#changedAt
@@ -322,9 +326,9 @@ export class ActorLog implements RecordSource {
   get isHalted(): boolean {
     return this.taskQueue.health.haltedBy !== ''
   }
-  /** The last record that has created or deleted the actor since it was loaded; else 0. */
+  /** The last record that has changed {@link absence} since the log was loaded; else 0. */
   get existenceChanged(): number {
-    return this.#tally?.sequence ?? 0
+    return this.#existenceChanged
   }
   get version(): number {
     return this.#version
@@ -418,12 +422,20 @@ export class ActorLog implements RecordSource {
   /** A provisional actor exists from its next record on, which has to follow at once. */
   create(): void {
     invariant(this.#absence === 'provisional', 'an incarnation is created once', this.#options.owner)
+    this.#endedAt = undefined
     this.#setAbsence(undefined)
+  }
+
+  /** To discard a provisional actor leaves its name as it was, kept or free. */
+  #ending(absence: Absence | undefined, keepsName = false): Absence {
+    if (absence === 'provisional' && keepsName === (this.#endedAt !== undefined)) return 'discarding'
+    return keepsName ? 'stopping' : 'deleting'
   }
 
   #setAbsence(absence: Absence | undefined): void {
     const isCounted = absence === undefined || this.#absence === undefined
     this.#absence = absence
+    this.#existenceChanged = this.#sequence + 1
     if (!isCounted) return
     this.#changedAt = this.#sequence + 1
     const tally = this.#options.count?.(absence === undefined ? 'created' : 'deleted', this)
@@ -457,10 +469,10 @@ export class ActorLog implements RecordSource {
     this.#options.onChange?.(this.#options.life.actor, change, (resolve) =>
       this.#waiters.push({ sequence: this.#sequence + 1, resolve, reject: () => {} }),
     )
-    const ending = this.#absence === 'provisional' ? 'discarding' : 'deleting'
+    const before = this.#absence
     for (const each of taskQueue) this.taskQueue.apply(each)
     for (const [kind, detail] of taskQueue)
-      if (kind === 'deleted') this.#setAbsence(detail ? 'stopping' : ending)
+      if (kind === 'deleted') this.#setAbsence(this.#ending(before, detail))
       else if (kind === 'prepared' && detail.movesRows) this.#changedAt = this.#sequence + 1 // [prepared-keys-hold-index]
     this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags: this.#tags() }, deferred)
     if (taskQueue[0]?.[0] !== 'delivered') this.#changed = this.#sequence

@@ -66,15 +66,19 @@ export const ABSENCES = [
 ] as const
 export const absence = oneOf<Absence>(...ABSENCES)
 
-type Tagged = Pick<Tags, 'absence'> | undefined
+type Tagged = Pick<Tags, 'absence' | 'endedAt'> | undefined
 /** A tombstone that does not keep the name. */
 export const isFreed = (of: Tagged): boolean => of?.absence === 'deleted' || of?.absence === 'discarded'
 export const isTombstone = (of: Tagged): boolean => isFreed(of) || of?.absence === 'stopped'
 export const isEnding = (of: Tagged): boolean =>
   of?.absence === 'discarding' || of?.absence === 'deleting' || of?.absence === 'stopping'
+/** The name is that of a stopped actor. It stays so while a new one is provisional, because that creation may fail. */
+export const isKept = (of: Tagged): boolean =>
+  of?.absence === 'provisional' || of?.absence === 'discarding'
+    ? of.endedAt !== undefined
+    : of?.absence === 'stopping' || of?.absence === 'stopped'
 /** Whether lists show the name: it has an actor, or a stopped one. */
-export const isTaken = (of: Tagged): boolean =>
-  of !== undefined && (of.absence === undefined || of.absence === 'stopping' || of.absence === 'stopped')
+export const isTaken = (of: Tagged): boolean => of !== undefined && (of.absence === undefined || isKept(of))
 
 /** A block of the journal with that ordinal. */
 export type Place = readonly [ordinal: number, block: number]
@@ -98,7 +102,7 @@ export interface Tags {
   /** The actor has just been created or deleted. */
   readonly tally?: Tally | undefined
   readonly absence?: Absence | undefined
-  /** Of a tombstone: when the actor ended, in wall-clock milliseconds. */
+  /** Of a tombstone: when the actor ended, in wall-clock milliseconds. A provisional actor has that of a kept name. */
   readonly endedAt?: number | undefined
   /** Its restarts are used up. */
   readonly isHalted?: boolean | undefined

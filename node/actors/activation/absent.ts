@@ -7,7 +7,7 @@
 //   For the same reason, no call that stems from its sends creates it.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import { isEnding, isTombstone } from '../../../checkpoint/records/records.ts'
+import { isEnding, isKept, isTombstone } from '../../../checkpoint/records/records.ts'
 import { actorOfCaller } from '../../../mesh/ids.ts'
 import { calledBack, callerGone, notFound, recreated, wasStopped } from '../call/call-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, refusal } from '../messages/frames.ts'
@@ -25,6 +25,10 @@ import { optionsOfAdminCall } from './system-calls.ts'
 export const mayCreate = (info: TypeInfo, { system, alarm, method, mustExist }: CallFrame): boolean =>
   system ? method === CREATE : !alarm && !mustExist && info.creates.has(method)
 
+/** Only `createActor` gives the name of a stopped actor to a new one. */
+export const isStoppedFor = (log: ActorLog | undefined, frame: CallFrame): boolean =>
+  isKept(log) && !(frame.system && frame.method === CREATE && optionsOfAdminCall(frame).force)
+
 /** The incarnation that has sent this to itself, if it is such a send [own-sends-end-with-actor]. */
 export function ownSenderOf({ id, actor }: CallFrame): number | undefined {
   const sender = isSend(id) ? actorOfCaller(id.caller) : undefined
@@ -40,7 +44,9 @@ export function answerWithoutObject(
   const { actor, method, key, system } = frame
   if (deadline <= services.clock.now()) return TOO_LATE
   const haltedBy = log?.taskQueue.health.haltedBy ?? ''
-  if (log !== undefined && !isTombstone(log) && !isEnding(log) && haltedBy === '') return undefined
+  const isStopped = isStoppedFor(log, frame)
+  if (log !== undefined && !isTombstone(log) && !isEnding(log) && !isStopped && haltedBy === '')
+    return undefined
   if (services.isGone(frame.id.caller)) return callerGone(frame, 'unknown')
   const match = matchOf(log, frame)
   if (match.kind === 'ambiguous') return errorAnswer(ambiguous(frame))
@@ -50,9 +56,7 @@ export function answerWithoutObject(
   const first = known?.answer ?? storedError(log, repeated)
   if (first !== undefined) return first // [repeat-outlives-actor]
   if (haltedBy !== '') return { kind: 'retry', why: haltedBy, isHalted: true }
-  const takesName = system && method === CREATE && optionsOfAdminCall(frame).force
-  if ((log?.absence === 'stopped' || log?.absence === 'stopping') && !takesName)
-    return refusal(wasStopped(actor))
+  if (isStopped) return refusal(wasStopped(actor))
   if (frame.alarm || ownSenderOf(frame) !== undefined) return refusal(recreated(actor))
   try {
     checkMethod(info, method, system ? 'system' : 'call')

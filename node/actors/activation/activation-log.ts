@@ -7,7 +7,7 @@ import { isError } from '../../../checkpoint/realms.ts'
 import { ActorLog, type ActorLogOptions } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import { type Link, linksOf } from '../../../checkpoint/records/links.ts'
-import { BEGINNING, isTombstone, NEVER, type Place } from '../../../checkpoint/records/records.ts'
+import { BEGINNING, isKept, isTombstone, NEVER, type Place } from '../../../checkpoint/records/records.ts'
 import type { Stored } from '../../../checkpoint/records/replay.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
@@ -166,6 +166,7 @@ export class ActivationLog {
       sequence: 0,
       bytes,
       absence: 'provisional',
+      endedAt: isKept(this.#log) ? this.#log!.endedAt : undefined,
       changedAt: this.#log ? this.#log.changedAt : BEGINNING,
     })
   }
@@ -195,7 +196,7 @@ export class ActivationLog {
         keys,
         ...(unrecorded && { unrecorded }),
         sequence,
-        absence: absence === 'stopping' ? 'stopped' : absence === 'discarding' ? 'discarded' : 'deleted',
+        absence: isKept(log) ? 'stopped' : absence === 'discarding' ? 'discarded' : 'deleted',
         endedAt: Math.max(0, Math.ceil(clock.wall())),
         wakeAt: NEVER,
         changedAt: log.changedAt,
@@ -302,11 +303,12 @@ export class ActivationLog {
     const segment = 'segment' in found ? found.segment : undefined
     const { endsWithCall, kind, ...contents } = read
     const { sequence, wakeAt } = read
-    const forgotten = isExpired(read, services.clock.wall()) && {
-      calls: new CallTable(),
-      unrecorded: new CallTable(),
-      keys: undefined,
-    }
+    const forgotten = isTombstone(read) &&
+      isExpired(read, services.clock.wall()) && {
+        calls: new CallTable(),
+        unrecorded: new CallTable(),
+        keys: undefined,
+      }
     this.#replace(
       this.#make(found.incarnation, {
         ...contents,

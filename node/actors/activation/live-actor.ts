@@ -34,7 +34,7 @@ import type { WorkflowHead } from '../../../checkpoint/records/workflows.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { outside } from '../../api/running-call.ts'
 import { sleep, within } from '../../ports/timing.ts'
-import { notFound, recreated } from '../call/call-errors.ts'
+import { notFound, recreated, wasStopped } from '../call/call-errors.ts'
 import type { Executor } from '../execute/executor.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
@@ -46,7 +46,7 @@ import { DELETE, RESTORE } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
 import type { WatchWork } from '../watch/live-query.ts'
 import { WorkflowRuns } from '../workflow/runs.ts'
-import { mayCreate, ownSenderOf } from './absent.ts'
+import { isStoppedFor, mayCreate, ownSenderOf } from './absent.ts'
 import {
   AnsweredCalls,
   ambiguous,
@@ -616,10 +616,9 @@ export class LiveActor {
     if (this.#answersInTurn(job, reply)) return undefined
     const { frame } = job
     if (isAdminCall(frame) && frame.method !== RESTORE) return void this.#makeWayFor(job)
-    if (this.log.absence === 'provisional' && !frame.transaction && !this.#mayRunUncreated(frame)) {
-      const answer = refusal(notFound(frame.actor, this.#init.info.creates))
-      return void this.#gate.answer(answer, once(this.#gate.confirmed(this.log.sequence)), reply)
-    }
+    const absent = this.log.absence === 'provisional' && this.#whyNotUncreated(frame)
+    if (absent)
+      return void this.#gate.answer(refusal(absent), once(this.#gate.confirmed(this.log.sequence)), reply)
     if (this.#answeredCalls.isInTurn(job.frame))
       return isSuspect(this.#init, job) ? this.#runSuspect(job) : this.#execution.run(job)
     this.#jobs.answer(job, { kind: 'retry', why: 'the send before it has not taken effect' })
@@ -633,14 +632,16 @@ export class LiveActor {
   }
 
   /**
-   * Whether a provisional actor may run the call. Its creating call may be waiting for a read of it
+   * Undefined if a provisional actor may run the call. Its creating call may be waiting for a read of it
    * ([only-creators-create]).
    */
-  #mayRunUncreated(frame: CallFrame): boolean {
+  #whyNotUncreated(frame: CallFrame): Error | undefined {
     const { info } = this.#init
-    if (mayCreate(info, frame) || isAdminCall(frame)) return true
-    if (frame.mustExist) return false
-    return info.readOnly.has(frame.method) && (info.hasStandIns || frame.chain.includes(frame.actor))
+    if (isAdminCall(frame) || this.branch?.has(frame)) return undefined // A transaction sees its own creation.
+    if (isStoppedFor(this.log, frame)) return wasStopped(frame.actor)
+    if (frame.transaction || mayCreate(info, frame)) return undefined
+    const mayRead = info.readOnly.has(frame.method) && (info.hasStandIns || frame.chain.includes(frame.actor))
+    return mayRead && !frame.mustExist ? undefined : notFound(frame.actor, info.creates)
   }
 
   /** A provisional actor's creating call is gone, and the next one brings other constructor arguments. */

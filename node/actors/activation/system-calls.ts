@@ -7,6 +7,7 @@ import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { decode, decodeArguments, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
+import { isKept } from '../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Stored, StoredState } from '../../../checkpoint/records/replay.ts'
 import {
@@ -57,7 +58,8 @@ export function optionsOfAdminCall(frame: CallFrame): AdminCallOptions {
 export const isRewind = (frame: CallFrame): boolean => typeof smallArgumentOf(frame) === 'number'
 
 /** The changes that delete an actor. For a provisional one, they also drop the sends of its `onActivate`. */
-export function endOf({ absence, taskQueue }: ActorLog, keepName = false): readonly TaskQueueChange[] {
+export function endOf(log: ActorLog, keepName = isKept(log)): readonly TaskQueueChange[] {
+  const { absence, taskQueue } = log
   const held =
     absence === 'provisional' ? [...taskQueue.sends()].filter(({ target }) => target !== DEAD_LETTERS) : []
   return [...held.map(({ n }): TaskQueueChange => ['answered', n]), ['deleted', keepName]]

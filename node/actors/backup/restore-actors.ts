@@ -16,6 +16,7 @@ import { inspect } from 'node:util'
 import { inParallel } from '../../../checkpoint/archive/in-parallel.ts'
 import type { NameSpan } from '../../../checkpoint/archive/stored-log.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
+import { isKept } from '../../../checkpoint/records/records.ts'
 import type { Stored } from '../../../checkpoint/records/replay.ts'
 import type { SendEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
@@ -280,7 +281,7 @@ class Restore {
     if (then instanceof Error)
       throw new BadInputError(`its state of that time cannot be read: ${then.message}`)
     if (!exists(then)) {
-      const keepName = then?.absence === 'stopped' || then?.absence === 'stopping'
+      const keepName = isKept(then)
       return now instanceof Error || exists(now) ? { kind: 'createdSince', name, keepName } : undefined
     }
     const wanted = await this.#inPresentShape(then)

@@ -3,7 +3,7 @@
 // takes away. When the boot is over, a new host replaces this one, and nothing of the old boot can reach it
 // [fence-late-messages].
 
-import { isEnding, isTaken, isTombstone } from '../../../checkpoint/records/records.ts'
+import { isEnding, isKept, isTaken, isTombstone } from '../../../checkpoint/records/records.ts'
 import type { PreparedEntry } from '../../../checkpoint/records/task-queue.ts'
 import { tryRead } from '../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
@@ -369,6 +369,7 @@ export class Host {
       const member = last && {
         incarnation: last.incarnation,
         absence: last.absence,
+        endedAt: last.endedAt,
         ...(last.isHalted && { isHalted: true }),
       }
       await this.#confirmExistence(actor, shard)
@@ -434,11 +435,11 @@ export class Host {
       return entry
     }
     if (isEnding(last)) return 'it is being deleted'
-    if (last?.absence !== 'stopped') {
+    if (!isKept(last)) {
       if (info.hasStandIns || (frame.depth && !info.daemon)) return entryIn(shard, actor, NO_INCARNATION)
       if (info.daemon || (activation?.jobs.size ?? 0) > 0) return 'it is being created'
     }
-    const error = last?.absence === 'stopped' ? wasStopped(actor) : notFound(actor, info.creates)
+    const error = isKept(last) ? wasStopped(actor) : notFound(actor, info.creates)
     // Another owner may have created it by now.
     return this.#confirmExistence(actor, shard).then(
       () => Promise.reject(error),

@@ -11,7 +11,7 @@ export interface Name {
   readonly epoch: number
 }
 
-export interface Member extends Pick<Tags, 'absence' | 'isHalted'> {
+export interface Member extends Pick<Tags, 'absence' | 'endedAt' | 'isHalted'> {
   readonly incarnation: number
 }
 
@@ -19,5 +19,12 @@ export interface Member extends Pick<Tags, 'absence' | 'isHalted'> {
 export const MEMBER = requestType(
   'member',
   object<Name>({ actor: singleActor, epoch: count }),
-  nullable(object<Member>({ incarnation: count, absence: optional(absence), isHalted: optional(flag) })),
+  nullable(
+    object<Member>({
+      incarnation: count,
+      absence: optional(absence),
+      endedAt: optional(count),
+      isHalted: optional(flag),
+    }),
+  ),
 )

@@ -203,9 +203,13 @@ export class Inventories {
     )
   }
 
-  /** The same for a range of names. The length 0 stands for all that this store has. */
-  async range(asked: Extent, range: NameRange): Promise<Rows | undefined> {
-    const extent = { ...asked, length: asked.length || (await this.#init.store.length(asked.journal)) }
+  /**
+   * The same for a range of names. The length 0 stands for all that this store has. The journal's writer knows better, and
+   * passes the `acknowledged` length: a later creation or deletion may still be lost with it [read-only-committed].
+   */
+  async range(asked: Extent, range: NameRange, acknowledged?: number): Promise<Rows | undefined> {
+    const length = asked.length || (acknowledged ?? (await this.#init.store.length(asked.journal)))
+    const extent = { ...asked, length }
     // A retired journal would look empty.
     const { registry } = this.#init.mesh
     if (registry && asked.ordinal < registry.nextOrdinal && !registry.journals.has(asked.journal))

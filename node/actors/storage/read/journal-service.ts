@@ -34,7 +34,9 @@ export function serveRestores(
     asked.limit <= MAX_LINES ? asked : refuse(`answers with ${MAX_LINES} lines at most`)
 
   mesh.answer(TRACES, (asked) => held(asked, inventories.find(asked, asked.actors)))
-  mesh.answer(RANGE, (asked) => held(asked, inventories.range(asked, limited(asked))))
+  mesh.answer(RANGE, (asked) =>
+    held(asked, inventories.range(asked, limited(asked), acknowledged(asked.journal))),
+  )
   mesh.answer(NAMES, (asked) => held(asked, inventories.names(asked, limited(asked))))
   mesh.answer(SUMMARY, (asked) => held(asked, inventories.summary(asked, true)))
   mesh.answer(DUE, (asked) => held(asked, inventories.due(asked, asked.after, limited(asked).limit)))
