@@ -412,6 +412,8 @@ export class MeshCore {
         return this.#journals.roll(message.journal)
       case 'suggest': {
         const { shard, epoch, to } = message
+        // It may be meant for an earlier boot. Only the owner can judge it [moves-are-suggestions].
+        if (this.registry?.shards.get(shard)?.owner !== env.boot) return
         return env.emit({ type: 'suggested', move: { kind: 'move', shard, epoch, to } })
       }
       case 'relay': {

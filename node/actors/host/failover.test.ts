@@ -46,6 +46,43 @@ describe('failover', () => {
     expect(peer.registry).toBeDefined()
   })
 
+  test('a host that has no registry yet survives what was meant for its last boot', async () => {
+    const mesh = await peers('abc')
+    const { runtime, peer: head } = mesh.node('a')
+    const { self } = mesh.node('b').peer
+    const late: ((to: RuntimeNode['peer']) => void)[] = []
+    mesh.network.traceService = (from, to, frame) => {
+      if (from === head.self && to === self) late.push((peer) => peer.service(from, head.boot, frame))
+    }
+    mesh.network.trace = (from, to, message) => {
+      if (from === head.self && to === self) late.push((peer) => peer.message(from, head.boot, message))
+    }
+    const counter = runtime.ref(Counter, 'x', 0)
+    await mesh.await(counter.increment(1))
+    await mesh.await(mesh.move('Counter/x', 'b'))
+    await mesh.untilTrue(() => mesh.hostOf('Counter/x') === 'b')
+    await mesh.await(counter.presence('ada').seen())
+    await mesh.await(runtime.transactions.run(() => counter.increment(1)))
+    await mesh.await(runtime.has('Counter', 'x'))
+    await mesh.await(counter.increment(1))
+    const { key: shard, epoch } = mesh.registry.shards.of('Counter/x' as ActorKey)!
+    const { key: journal } = mesh.journalsOf('b')[0]!
+
+    mesh.isolate('b')
+    mesh.crash('b')
+    await mesh.start(self)
+    await mesh.clock.run(100)
+    const { peer } = mesh.node('b')
+    expect(peer.registry).toBeUndefined()
+    const suggestion = { kind: 'suggest', shard, epoch, to: head.self } as const
+    expect(() => peer.message(head.self, head.boot, suggestion)).not.toThrow()
+    peer.message(head.self, head.boot, { kind: 'roll', journal })
+    for (const deliver of late.splice(0)) deliver(peer)
+    await mesh.clock.run(1000)
+    mesh.network.heal()
+    expect(await mesh.await(mesh.node('b').runtime.ref(Counter, 'x', 0).increment(1))).toBe(4)
+  })
+
   test('an idle actor is restored, copied and trimmed in the background, and old journals are retired', async () => {
     const mesh = await peers('abcd')
     for (let index = 0; index < 30; index++) {
