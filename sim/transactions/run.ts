@@ -79,6 +79,8 @@ class TransactionsRun extends AppRun {
 
   async #play(): Promise<void> {
     await Promise.all(SEATS.map((seat, n) => this.call('Guest', GUESTS[n]!, 'sit', seat)))
+    // Every moment that may be restored has to come after the seats, also by a clock that is ahead.
+    if (this.archive) await this.pause(3 * SKEW_MS)
     const working = Promise.all([this.#passSeats(), ...Array.from({ length: CLIENTS }, () => this.#work())])
     const backup = !this.archive && this.random() < 0.3 ? this.#backUpSoon() : undefined
     await Promise.all([this.#strike(), this.#takeArchiveAway(), working.finally(() => this.#endWork())])
