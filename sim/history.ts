@@ -2,6 +2,7 @@
 // [one-actor-history], [output-gate], [no-acknowledged-call-is-lost], [one-writer], [exactly-once-in-state],
 // [atomic-calls].
 
+import { encode } from '../checkpoint/records/codec.ts'
 import type { DeadLetter } from '../node/api/dead-letters.ts'
 import { checkList, type ListOperation } from '../testnet/check/linearizability.ts'
 import { ABSENT, brief, type Listed, type Seen, type Tried } from './ledger.ts'
@@ -16,6 +17,9 @@ export interface Owed {
   readonly to: string
   readonly what: string
 }
+
+/** Work that ends its thread so often is a dead letter. The mesh cannot tell that the simulator has done it. */
+const POISON_THREADS = 3
 
 /** The token of the client's call that has caused this one. */
 const rootOf = (token: string): string => token.split(/[. ]/)[0]!
@@ -32,6 +36,8 @@ export class LedgerHistory {
   readonly #repeatable = new Set<string>()
   /** Calls that have named the daemon of a peer whose joining their caller had not seen. */
   readonly #early = new Set<string>()
+  /** The encoded arguments of each run whose thread a fault has ended. */
+  readonly #lostThreads: Uint8Array[] = []
   #answered = 0
   /** Called when a caller learns that its token is durable. */
   onWrote: (actor: string, token: string) => void = () => {}
@@ -52,6 +58,9 @@ export class LedgerHistory {
   /** The call names a daemon whose peer may not have joined yet. A send to it is refused, and must be a dead letter. */
   early(token: string): void {
     this.#early.add(token)
+  }
+  lostThread(args: Uint8Array): void {
+    this.#lostThreads.push(args)
   }
   /** A deletion without an owner loses the actor's undelivered sends, and its answers for repeats. */
   dropped(actor: string): void {
@@ -122,12 +131,13 @@ export class LedgerHistory {
       if (own.length > 1 || own.some(({ runs }) => runs > 1))
         this.wrong.push(`${owed.what} became a dead letter twice`)
       // Only these fail by themselves. A `relay` does if, in both attempts, the ledger that it calls is waiting for it.
-      const mayFail = ({ method, code, cause }: DeadLetter): boolean => {
+      const mayFail = ({ method, args, code, cause }: DeadLetter): boolean => {
         const has = (wanted: string): boolean =>
           code === 'ERASED' ? cause.includes(wanted) : code === wanted
         return (
           method === 'addIfLucky' ||
           (has('BAD_INPUT') && this.#early.has(rootOf(owed.what))) ||
+          (code === 'QUARANTINED' && this.#threadsLostWith(encode(args)) >= POISON_THREADS) ||
           (method === 'relay' && has('REENTRANT_CALL'))
         )
       }
@@ -137,6 +147,10 @@ export class LedgerHistory {
       if (stub !== undefined && this.lives.mayHaveEnded(owed.by)) stubs.delete(stub)
       else this.wrong.push(`${owed.by} owes ${owed.to} the ${kind} ${owed.what}, and nothing is left of it`)
     }
+  }
+
+  #threadsLostWith(args: Uint8Array): number {
+    return this.#lostThreads.filter((each) => Buffer.compare(each, args) === 0).length
   }
 
   #checkTokens(

@@ -26,6 +26,8 @@ export class SimThreads {
   stillborn = 0
   /** Number of next threads for which there is no room. */
   refused = 0
+  /** Called with the encoded arguments of each run that {@link lose} cuts off. */
+  onInterrupt: (args: Uint8Array) => void = () => {}
 
   constructor(classes: ActorClasses, clock: Clock, random: () => number) {
     this.#classes = classes
@@ -60,6 +62,7 @@ export class SimThreads {
     const all = [...this.#running]
     const thread = all[Math.floor(this.#random() * all.length)]
     thread?.lose(this.#random() < 0.5)
+    for (const args of thread?.unanswered.values() ?? []) this.onInterrupt(args)
     if (thread !== undefined) this.lost++
     return thread !== undefined
   }
@@ -75,6 +78,8 @@ const stillborn = (init: ThreadInit): ThreadInit => ({
 })
 
 class SimThread implements Thread {
+  /** The arguments of the runs whose end the host has not heard. */
+  readonly unanswered = new Map<number, Uint8Array>()
   readonly #init: ThreadInit
   readonly #clock: Clock
   readonly #random: () => number
@@ -99,6 +104,7 @@ class SimThread implements Thread {
   }
 
   post(message: ToWorker): void {
+    if (message.t === 'run') this.unanswered.set(message.run, message.args)
     this.#inbox.push(structuredClone(message))
     // Each delivery takes the oldest message, so they stay in order whatever time each takes.
     this.#later(() => this.#workerSide?.hear(this.#inbox.shift()!))
@@ -112,7 +118,7 @@ class SimThread implements Thread {
   /** `isHeard`: the host still gets the messages on their way, in the same turn, as from a worker that ends by itself. */
   lose(isHeard: boolean): void {
     if (this.#over) return
-    if (isHeard) for (const message of this.#outbox.splice(0)) this.#init.hear(message)
+    if (isHeard) for (const message of this.#outbox.splice(0)) this.#deliver(message)
     this.#init.lost('its thread is lost')
   }
 
@@ -131,7 +137,12 @@ class SimThread implements Thread {
   #say(message: FromWorker): void {
     if (this.#over) return
     this.#outbox.push(structuredClone(message))
-    this.#later(() => this.#init.hear(this.#outbox.shift()!))
+    this.#later(() => this.#deliver(this.#outbox.shift()!))
+  }
+
+  #deliver(message: FromWorker): void {
+    if (message.t === 'done') this.unanswered.delete(message.run)
+    this.#init.hear(message)
   }
 
   #later(work: () => void): void {

@@ -73,6 +73,7 @@ export class Workload {
     const { idleMs, isSliced } = this.#profile
     const types = [...ledgersOf(this.demand, this.#profile, this.history.lives), ...others]
     const threads = new SimThreads(types, clock, this.#random)
+    threads.onInterrupt = (args) => this.history.lostThread(args)
     this.threads.set(peer.id, threads)
     const runtime = new Runtime({
       mesh: driver,
