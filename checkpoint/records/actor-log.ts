@@ -426,9 +426,10 @@ export class ActorLog implements RecordSource {
     this.#setAbsence(undefined)
   }
 
-  /** To discard a provisional actor leaves its name as it was, kept or free. */
-  #ending(absence: Absence | undefined, keepsName = false): Absence {
-    if (absence === 'provisional' && keepsName === (this.#endedAt !== undefined)) return 'discarding'
+  /** To discard a provisional actor leaves its name as it was, kept or free. Only `deleteActor` can ask for the other. */
+  #ending(absence: Absence | undefined, keepsName: boolean | undefined): Absence {
+    const changesName = keepsName !== undefined && keepsName !== (this.#endedAt !== undefined)
+    if (absence === 'provisional' && !changesName) return 'discarding'
     return keepsName ? 'stopping' : 'deleting'
   }
 

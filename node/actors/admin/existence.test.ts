@@ -11,7 +11,7 @@ const KEY = 'Room/x' as ActorKey
 /** Requests come from `doomed`, the host itself, so that nobody repeats them after its crash. */
 async function stage(options: ActorOptions = {}, greets = false) {
   /** The rest of `onActivate`, after the call that `greets` asks for. Such a call begins the log of a new actor. */
-  const hook = vi.fn(async () => {})
+  const hook = vi.fn(async (_room: { close(): void }) => {})
   class Room extends Actor<{ n: number }> {
     static readonly actorName = 'Room'
     static readonly options: ActorOptions = { readOnly: ['count'], ...options }
@@ -19,7 +19,7 @@ async function stage(options: ActorOptions = {}, greets = false) {
     protected override async onActivate(): Promise<void> {
       if (this.context.name !== 'x') return
       if (greets) await this.context.actor(Room, 'y').count()
-      await hook()
+      await hook(this)
     }
     post(): void {
       this.state.n++
@@ -171,6 +171,15 @@ describe.each([false, true])('a name stays stopped until it is created (onActiva
     expect(await mesh.await(room.count())).toBe(0)
     await mesh.await(app.delete('Room', 'x'))
     expect(await has()).toBe(false)
+  })
+
+  test('if onActivate deletes the actor', async () => {
+    const { mesh, app, room, stop, hook } = await stage({}, greets)
+    await stop()
+    hook.mockImplementation(async (self) => self.close())
+    await expect(mesh.await(app.create('Room', 'x'))).rejects.toThrow('deleteSelf')
+    hook.mockReset()
+    await expect(mesh.await(room.post())).rejects.toThrow('stopped')
   })
 
   test('if its transaction is aborted', async () => {

@@ -36,6 +36,6 @@ export async function restateSleeper(
     const body = cipher?.encrypt({ what: 'record', ...head }, text) ?? text // [record-uses-current-key]
     return base && { head, body, note: upkeepNote('snapshot'), tags: { ...tags, changedAt, base } }
   })
-  const { wakeAt, absence, isHalted, hasWorkflows } = read.tags
-  return link && { ...life, ...link, before: kept, wakeAt, absence, isHalted, hasWorkflows }
+  const { wakeAt, absence, endedAt, isHalted, hasWorkflows } = read.tags
+  return link && { ...life, ...link, before: kept, wakeAt, absence, endedAt, isHalted, hasWorkflows }
 }
