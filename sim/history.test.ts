@@ -1,3 +1,5 @@
+// The checker excuses a quarantined alarm only if the simulator's own faults explain it.
+
 import { expect, test } from 'vitest'
 import { encode } from '../checkpoint/records/codec.ts'
 import type { DeadLetter } from '../node/api/dead-letters.ts'

@@ -616,7 +616,7 @@ export class LiveActor {
     if (this.#answersInTurn(job, reply)) return undefined
     const { frame } = job
     if (isAdminCall(frame) && frame.method !== RESTORE) return void this.#makeWayFor(job)
-    const absent = this.log.absence === 'provisional' && this.#whyNotUncreated(frame)
+    const absent = this.log.absence === 'provisional' && this.#refusalWhileProvisional(frame)
     if (absent)
       return void this.#gate.answer(refusal(absent), once(this.#gate.confirmed(this.log.sequence)), reply)
     if (this.#answeredCalls.isInTurn(job.frame))
@@ -635,7 +635,7 @@ export class LiveActor {
    * Undefined if a provisional actor may run the call. Its creating call may be waiting for a read of it
    * ([only-creators-create]).
    */
-  #whyNotUncreated(frame: CallFrame): Error | undefined {
+  #refusalWhileProvisional(frame: CallFrame): Error | undefined {
     const { info } = this.#init
     if (isAdminCall(frame) || this.branch?.has(frame)) return undefined // A transaction sees its own creation.
     if (isStoppedFor(this.log, frame)) return wasStopped(frame.actor)
