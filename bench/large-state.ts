@@ -58,7 +58,7 @@ async function measure(type: keyof typeof SHAPES): Promise<void> {
   try {
     const { total, step: size } = SHAPES[type]
     await call('fill', 0, 0)
-    host = net.hostOf(await net.views(), type, 'x')
+    host = await net.hostOf(type, 'x')
     through = (host + 1) % PEERS
     await step('filled, change by change', async () => {
       for (let at = 0; at < total; at += size) await call('fill', at, at + size)

@@ -89,7 +89,7 @@ test('mesh rescue <peer>: a lost peer has one replica left, and its actors conti
   const { seen } = answering(views)[0]!
   const ledger = NAMES.find((each) => groupOf(seen, 'Ledger', each)?.replicas.length === 3)!
   const chosen = groupOf(seen, 'Ledger', ledger)!
-  const host = net.hostOf(views, 'Ledger', ledger)
+  const host = await net.hostOf('Ledger', ledger)
   const replicas = chosen.replicas.map(({ peerId }) => net.peers.findIndex((peer) => peer.peerId === peerId))
   const second = replicas.find((index) => index !== host)!
   const at = net.peers.findIndex(({ number }) => number !== host && !replicas.includes(number))

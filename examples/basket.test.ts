@@ -20,7 +20,7 @@ async function shop(basket: TestnetRef<Basket>, fault: () => Promise<void>): Pro
 test('the host is killed while a customer shops: nothing is lost or doubled', async () => {
   const actors = new URL('./basket.ts', import.meta.url).href
   const net = await createTestnet(3, { actors, teardown: onTestFinished })
-  const hostOf = async () => net.hostOf(await net.views(), 'Basket', 'b1')
+  const hostOf = () => net.hostOf('Basket', 'b1')
   await net.actor(0, Basket, 'b1').add(items[0]!) // the first change creates it
   const host = await hostOf()
   const basket = net.actor((host + 1) % 3, Basket, 'b1')

@@ -51,10 +51,8 @@ test.skipIf(CHROMIUM === undefined)(
       })
 
     async function killWhileTalking(what: string, choose: (host: number) => number): Promise<number> {
-      const views = await net.waitUntil('three copies', (views) =>
-        views.every(({ seen }) => seen && isWhole(seen)),
-      )
-      const victim = choose(net.hostOf(views, 'Room', 'lobby'))
+      await net.waitUntil('three copies', (views) => views.every(({ seen }) => seen && isWhole(seen)))
+      const victim = choose(await net.hostOf('Room', 'lobby'))
       await talk(5)
       const killedAt = Date.now()
       const next = users.map(({ name, said }) => `${name} ${said.length}`)

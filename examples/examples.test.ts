@@ -36,7 +36,7 @@ test('ImmortalActor survives kill -9 of its host, again and again', async () => 
       const up = net.peers.find((peer) => peer.state.kind === 'running')!
       expect(await net.call(up.number, 'ImmortalActor', 'one', 'process', [value])).toMatchObject({ total })
     }
-    const host = net.hostOf(await net.views(), 'ImmortalActor', 'one')
+    const host = await net.hostOf('ImmortalActor', 'one')
     await net.kill(host)
     const survivor = net.peers.find((peer) => peer.state.kind === 'running')!
     expect(await net.call(survivor.number, 'ImmortalActor', 'one', 'story')).toEqual({

@@ -74,10 +74,8 @@ test.skipIf(CHROMIUM === undefined)(
     expect((await fetch(`${front.url}/mesh/Agent/${name}/view`, { headers })).status).toBe(403)
 
     const [firstPeer] = front.sockets
-    const views = await net.waitUntil('three copies', (views) =>
-      views.every(({ seen }) => seen && isWhole(seen)),
-    )
-    await net.kill(net.hostOf(views, 'Agent', name))
+    await net.waitUntil('three copies', (views) => views.every(({ seen }) => seen && isWhole(seen)))
+    await net.kill(await net.hostOf('Agent', name))
     do {
       await page.reload()
       await page.locator('.live').waitFor()

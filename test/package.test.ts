@@ -72,7 +72,7 @@ test('an actor outlives kill -9 of its host, and another one runs in a worker', 
     try {
       await net.waitUntil('three copies', (views) => views.every(({ seen }) => isWhole(seen)))
       for (const text of ${JSON.stringify(texts)}) await net.call(0, 'Notes', 'a', 'add', [text])
-      const host = net.hostOf(await net.views(), 'Notes', 'a')
+      const host = await net.hostOf('Notes', 'a')
       await net.kill(host)
       const call = (...what) => net.call((host + 1) % 3, ...what)
       console.log(JSON.stringify([await call('Notes', 'a', 'all'), await call('Apart', 'a', 'where'), await call('Apart', 'a', 'ask')]))

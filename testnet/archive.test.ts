@@ -77,7 +77,7 @@ test.skipIf(!hasSeaweed)(
     const since = Date.now()
     const clients = Array.from({ length: 6 }, (_, index) => client(index))
     await work()
-    await crash(net.headOf(await net.settled())) // The head has the lowest ID, so it is the archiver, too.
+    await crash(await net.head()) // The head has the lowest ID, so it is the archiver, too.
     await net.deploy()
     bucket.setOutage('refusing')
     await work()

@@ -68,6 +68,6 @@ test('[survivor-withdraws]: a slow call is not blamed for a later loss of its ho
   const slow = () => net.call(CALLER, 'Deadly', 'x', 'slow', [0.75 * BUSY_MS])
   expect(await slow()).toBe(2)
   expect(await net.call(CALLER, 'Deadly', 'x', 'add')).toBe(3)
-  await net.kill(net.hostOf(await net.views(), 'Deadly', 'x'))
+  await net.kill(await net.hostOf('Deadly', 'x'))
   expect(await slow()).toBe(4)
 })

@@ -24,8 +24,7 @@ test('the host of passivated actors is killed: the next calls find their whole s
     names.flatMap((name, n) => noted(n).map((note) => net.call(0, 'Sleeper', name, 'note', note))),
   )
   await expect.poll(() => [...resting].sort(), { timeout: 30_000 }).toEqual([...names].sort())
-  const views = await net.views()
-  const host = net.hostOf(views, 'Sleeper', names[0]!)
+  const host = await net.hostOf('Sleeper', names[0]!)
   const lost = net.peer(host).peerId
   const other = net.peers.find(({ number }) => number !== host)!.number
   await net.kill(host)

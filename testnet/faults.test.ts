@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { createNode } from '../node/index.ts'
 import { createTestnet, type Testnet } from './testnet.ts'
-import { answering, groupOf, isWhole, survivesHeadAndOther } from './view.ts'
+import { answering, groupOf, headIn, isWhole, survivesHeadAndOther } from './view.ts'
 
 const NAMES = Array.from({ length: 12 }, (_, i) => `ledger-${i}`)
 
@@ -41,7 +41,7 @@ const whole = (net: Testnet): Promise<unknown> =>
 test('the host is killed: its actors answer at the others, with every acknowledged call', async () => {
   const net = await createTestnet(4, { teardown: onTestFinished })
   await addToAll(net, 'before', running(net))
-  const host = net.hostOf(await net.views(), 'Ledger', 'ledger-0')
+  const host = await net.hostOf('Ledger', 'ledger-0')
   await net.kill(host)
   await addToAll(net, 'after', running(net))
   await expectTokens(net, ['before', 'after'], anyRunning(net))
@@ -50,9 +50,11 @@ test('the host is killed: its actors answer at the others, with every acknowledg
 test('the head is killed, and comes back with its disk', async () => {
   const net = await createTestnet(4, { teardown: onTestFinished })
   await addToAll(net, 'before', running(net))
-  const head = net.headOf(await net.views())
+  const head = await net.head()
   await net.kill(head)
+  const next = net.head()
   await addToAll(net, 'between', running(net))
+  expect(running(net)).toContain(await next)
   await net.start(head)
   await net.settled()
   await addToAll(net, 'after', running(net))
@@ -62,12 +64,10 @@ test('the head is killed, and comes back with its disk', async () => {
 test('head and host are killed at the same moment', async () => {
   const net = await createTestnet(5, { teardown: onTestFinished })
   await addToAll(net, 'before', running(net))
-  const views = await net.waitUntil('every actor outlives the loss of two', (all) =>
-    answering(all).every(({ seen }) => survivesHeadAndOther(seen)),
-  )
-  const head = net.headOf(views)
-  const name = NAMES.find((each) => net.hostOf(views, 'Ledger', each) !== head) as string
-  const host = net.hostOf(views, 'Ledger', name)
+  const views = await net.waitUntil('every actor outlives the loss of two', survivesHeadAndOther)
+  const head = headIn(views)!
+  const hosts = await Promise.all(NAMES.map((name) => net.hostOf('Ledger', name)))
+  const host = hosts.find((each) => each !== head)!
   await Promise.all([net.kill(head), net.kill(host)])
   await addToAll(net, 'after', running(net))
   await expectTokens(net, ['before', 'after'], anyRunning(net))
@@ -81,7 +81,7 @@ test('a host that is frozen for a while is called busy, and keeps its actors', a
     onEvent: (_index, { event, detail }) => void heard.push(event === 'warning' ? detail.code : event),
   })
   await addToAll(net, 'before', running(net))
-  const host = net.hostOf(await net.views(), 'Ledger', 'ledger-0')
+  const host = await net.hostOf('Ledger', 'ledger-0')
   net.freeze(host)
   await expect.poll(() => heard, { timeout: 20_000 }).toContain('PEER_BUSY')
   net.thaw(host)
@@ -95,7 +95,7 @@ const impatient = () => ({ settings: { busyTimeoutMs: 0 } })
 test('a frozen host wakes up fenced and does no harm', async () => {
   const net = await createTestnet(4, { teardown: onTestFinished, peer: impatient })
   await addToAll(net, 'before', running(net))
-  const host = net.hostOf(await net.views(), 'Ledger', 'ledger-0')
+  const host = await net.hostOf('Ledger', 'ledger-0')
   net.freeze(host)
   await net.noticed(host)
   await addToAll(net, 'during', running(net))
@@ -150,7 +150,7 @@ test('a peer that lost its disk returns as a new one, and all copies are restore
   const net = await createTestnet(4, { teardown: onTestFinished })
   await addToAll(net, 'before', running(net))
   await whole(net)
-  const victim = net.hostOf(await net.views(), 'Ledger', 'ledger-1')
+  const victim = await net.hostOf('Ledger', 'ledger-1')
   const before = net.peer(victim).peerId
   await net.restart(victim, { wipe: true })
   await net.settled()
@@ -184,7 +184,7 @@ test('all peers are killed and one of three replicas loses its disk: nothing is 
 test('a graceful leave hands every actor over without a restart', async () => {
   const net = await createTestnet(4, { teardown: onTestFinished })
   await addToAll(net, 'before', running(net))
-  const leaving = net.hostOf(await net.views(), 'Ledger', 'ledger-2')
+  const leaving = await net.hostOf('Ledger', 'ledger-2')
   await net.leave(leaving)
   await addToAll(net, 'after', running(net))
   await expectTokens(net, ['before', 'after'], anyRunning(net))

@@ -7,7 +7,7 @@ import { createTestnet } from './testnet.ts'
 test('the host is killed: the history continues, and an earlier state can be restored', async () => {
   const net = await createTestnet(4, { teardown: onTestFinished, peer: () => ({ control: true }) })
   for (const token of ['one', 'two', 'three']) await net.call(0, 'Ledger', 'a', 'add', [token])
-  const host = net.hostOf(await net.views(), 'Ledger', 'a')
+  const host = await net.hostOf('Ledger', 'a')
   const from = net.peers.find(({ number }) => number !== host)!
   const mesh = new ControlClient(from.dir)
   const name = { type: 'Ledger', name: 'a' }

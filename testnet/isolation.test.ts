@@ -14,8 +14,8 @@ const ANSWERS = 20
 async function neighboursOf(net: Testnet, host: number): Promise<readonly string[]> {
   const names = Array.from({ length: 12 }, (_, n) => `n${n}`)
   await Promise.all(names.map((name) => net.call(0, 'Neighbour', name, 'add')))
-  const views = await net.views()
-  const neighbours = names.filter((name) => net.hostOf(views, 'Neighbour', name) === host)
+  const hosts = await Promise.all(names.map((name) => net.hostOf('Neighbour', name)))
+  const neighbours = names.filter((_, n) => hosts[n] === host)
   expect(neighbours.length).toBeGreaterThan(0)
   return neighbours
 }
@@ -23,7 +23,7 @@ async function neighboursOf(net: Testnet, host: number): Promise<readonly string
 test('a worker awaits nothing: the other actors of its peer still answer', async () => {
   const net = await createTestnet(3, { actors, teardown: onTestFinished })
   await net.call(0, 'PatientLedger', 'x', 'add', ['first'])
-  const host = net.hostOf(await net.views(), 'PatientLedger', 'x')
+  const host = await net.hostOf('PatientLedger', 'x')
   const neighbours = await neighboursOf(net, host)
   const [begun, enough] = [join(net.dir, 'begun'), join(net.dir, 'enough')]
   const through = net.peers.find(({ number }) => number !== host)!.number
@@ -42,7 +42,7 @@ test.each(['loop', 'exit', 'memory'] as const)(
     const ask = (method: string, args: readonly unknown[] = []): Promise<unknown> =>
       net.call(0, 'FragileLedger', 'x', method, args)
     await ask('add', ['first'])
-    const host = net.hostOf(await net.views(), 'FragileLedger', 'x')
+    const host = await net.hostOf('FragileLedger', 'x')
     const neighbours = await neighboursOf(net, host)
     const before = (await ask('where')) as Where
     let over = false
@@ -66,7 +66,7 @@ test('the host of actors in workers is killed in the middle of their calls: noth
     net.call(through, 'IsolatedLedger', 'x', 'add', [token])
   await add(0, 'first')
   const before = (await net.call(0, 'IsolatedLedger', 'x', 'where')) as Where
-  const host = net.hostOf(await net.views(), 'IsolatedLedger', 'x')
+  const host = await net.hostOf('IsolatedLedger', 'x')
   const [one, two] = net.peers.map(({ number }) => number).filter((number) => number !== host) as [
     number,
     number,

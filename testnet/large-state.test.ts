@@ -66,7 +66,7 @@ async function meshWithLarge(peer: (number: number) => TestPeerOptions = () => (
     const through = net.peers.find(({ state }) => state.kind === 'running')!.number
     return net.call(through, 'Large', 'x', method, args, 120_000)
   }
-  const host = async (): Promise<number> => net.hostOf(await net.views(), 'Large', 'x')
+  const host = (): Promise<number> => net.hostOf('Large', 'x')
   const fill = async (blobs: number): Promise<void> => {
     for (let n = 0; n < blobs; n += 4) await call('fill', n, n + 4)
   }

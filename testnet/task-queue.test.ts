@@ -10,7 +10,7 @@ test('the host is killed: its sends are delivered, and its alarm runs', async ()
   const net = await createTestnet(4, { teardown: onTestFinished })
   await net.call(0, 'Ledger', 'from', 'add', ['first'])
   await net.call(0, 'Ledger', 'to', 'add', ['first'])
-  const host = net.hostOf(await net.views(), 'Ledger', 'from')
+  const host = await net.hostOf('Ledger', 'from')
   const caller = net.peers.find(({ number }) => number !== host)!.number
   await net.call(caller, 'Ledger', 'from', 'later', ['rung', ALARM_MS])
   const tokens = Array.from({ length: SENDS }, (_, n) => `t${n}`)

@@ -2,7 +2,7 @@
 //
 //   const net = await createTestnet(3, { teardown: onTestFinished })
 //   await net.call(0, 'Ledger', 'a', 'add', ['token'])
-//   await net.kill(net.hostOf(await net.views(), 'Ledger', 'a'))
+//   await net.kill(await net.hostOf('Ledger', 'a'))
 //   await net.call(0, 'Ledger', 'a', 'tokens')   // ['token']
 //
 // Tests wait for conditions and never sleep. If a condition is not met in time, `waitUntil` shows every peer's view.
@@ -32,7 +32,7 @@ import { ProxiedLinks } from './links/proxied.ts'
 import { packetsHere } from './packets/available.ts'
 import { RoutedLinks } from './packets/routed.ts'
 import { Peer } from './peer.ts'
-import { aliveIn, answering, dumpView, groupOf, isSettled, type PeerView } from './view.ts'
+import { aliveIn, answering, dumpView, headIn, hostIn, isSettled, type PeerView } from './view.ts'
 
 /** Ledger and Counter: enough for most tests. */
 export const DEMO_ACTORS = entryUrl('demo-actors')
@@ -367,24 +367,26 @@ export class Testnet {
     )
   }
 
-  /** The number of the running peer that hosts an actor, according to a majority of the answering peers. */
-  hostOf(views: readonly PeerView[], type: string, name: string): number {
-    const votes = answering(views).map(({ seen }) => groupOf(seen, type, name)?.peer?.peerId)
-    return this.#elected(votes, `host of ${type}/${name}`)
+  /**
+   * The number of the peer that hosts an actor, according to a majority of the answering peers. During a move or a
+   * failover, it waits for the next host. Rejects like `waitUntil`, for example if the actor was never called.
+   */
+  hostOf(type: string, name: string, timeoutMs?: number): Promise<number> {
+    return this.#agreed(`the host of ${type}/${name}`, (views) => hostIn(views, type, name), timeoutMs)
   }
 
-  headOf(views: readonly PeerView[]): number {
-    return this.#elected(
-      answering(views).map(({ seen }) => seen.status.head?.peerId),
-      'head',
-    )
+  /** The number of the head, according to a majority of the answering peers. Between two terms, it waits. */
+  head(timeoutMs?: number): Promise<number> {
+    return this.#agreed('the head', headIn, timeoutMs)
   }
 
-  #elected(votes: readonly (string | undefined)[], what: string): number {
-    const winner = votes.find((vote) => votes.filter((each) => each === vote).length * 2 > votes.length)
-    const number = this.peers.findIndex((peer) => winner !== undefined && peer.peerId === winner)
-    if (number === -1) throw new Error(`the peers do not agree on the ${what}: ${votes.join(', ')}`)
-    return number
+  async #agreed(
+    what: string,
+    peerIn: (views: readonly PeerView[]) => number | undefined,
+    timeoutMs: number | undefined,
+  ): Promise<number> {
+    const isAgreed = (views: readonly PeerView[]): boolean => peerIn(views) !== undefined
+    return peerIn(await this.waitUntil(`a majority agrees on ${what}`, isAgreed, timeoutMs)) as number
   }
 
   /** Waits until the running peers see exactly each other and agree on a head. */

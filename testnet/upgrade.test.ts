@@ -48,7 +48,7 @@ test.each(PLACES)(
     const migrated = (name: string): readonly string[] => [`${name}!`, 'second!']
     for (const name of names) expect(await add(name, 'third')).toEqual([...migrated(name), 'third'])
 
-    const host = net.hostOf(await net.views(), 'Book', names[0]!)
+    const host = await net.hostOf('Book', names[0]!)
     await net.kill(host)
     const other = net.peers.find(({ number }) => number !== host)!.number
     for (const name of names)

@@ -7,7 +7,7 @@ import {
   groupOfOne,
 } from '../node/ops/control/test-support/fake-node.ts'
 import type { PeerSnapshot } from './ipc.ts'
-import { dumpView, isSettled, isWhole, type PeerView } from './view.ts'
+import { dumpView, headIn, hostIn, isSettled, isWhole, type PeerView, survivesHeadAndOther } from './view.ts'
 
 const GROUPS = FAKE_ACTORS.map(groupOfOne)
 
@@ -80,6 +80,35 @@ test('whole: as many copies as are asked for, or as there are live peers that ke
   const two = withCopies(['A', 'B'], 3)
   expect(isWhole(two)).toBe(false)
   expect(isWhole({ ...two, members: two.members.map((each, i) => ({ ...each, keep: i < 2 })) })).toBe(true)
+})
+
+const FIVE = ['A', 'B', 'C', 'D', 'E']
+
+test('five replicas are not enough to lose the head, while only the head knows that its term has begun', () => {
+  const knownTo = (ids: readonly string[]) =>
+    FIVE.map((id, number) => {
+      const { status, ...rest } = seen(FIVE, 'C')
+      const head = ids.includes(id) ? status.head : null
+      return { ...view(id, { ...rest, status: { ...status, registryReplicas: 5, head } }), number }
+    })
+  expect([headIn(knownTo(['C'])), survivesHeadAndOther(knownTo(['C']))]).toEqual([undefined, false])
+  expect([headIn(knownTo(FIVE)), survivesHeadAndOther(knownTo(FIVE))]).toEqual([2, true])
+})
+
+test('a host is the peer that a majority names, as long as its process exists', () => {
+  const { type, name } = FAKE_ACTORS[0]!
+  const hostBy = (votes: readonly (string | null)[], process: string) => {
+    const others = votes.map((vote, n) => {
+      const groups = [{ ...GROUPS[0]!, peer: vote === null ? null : { peerId: vote, name: vote } }]
+      return { ...view(FIVE[n + 1]!, { ...seen(FIVE), groups }), number: n + 1 }
+    })
+    return hostIn([view('A', undefined, process), ...others], type, name)
+  }
+  expect(hostBy(['A', 'A', null], 'frozen')).toBe(0)
+  expect(hostBy(['A', 'A', 'A'], 'SIGKILL')).toBeUndefined()
+  expect(hostBy(['A', null, null], 'running')).toBeUndefined()
+  expect(hostBy(['A', 'A', 'B', 'B'], 'running')).toBeUndefined()
+  expect(hostBy(['A', 'B', 'B'], 'SIGKILL')).toBe(1)
 })
 
 test('a dump shows what a peer sees, or why it sees nothing', () => {

@@ -76,6 +76,25 @@ export function groupOf({ groups }: SeenMesh, type: string, name: string): Group
   )
 }
 
+/** The number of the peer that a majority of the answering peers names, unless its process has ended. */
+function majorityFor(
+  views: readonly PeerView[],
+  voteOf: (seen: PeerSnapshot) => string | undefined,
+): number | undefined {
+  const votes = answering(views).map(({ seen }) => voteOf(seen))
+  return views
+    .filter(({ process, peerId }) => peerId !== undefined && (process === 'running' || process === 'frozen'))
+    .find(({ peerId }) => votes.filter((vote) => vote === peerId).length * 2 > votes.length)?.number
+}
+
+/** Undefined between two terms. That needs no fault: a head also hands over to a lower ID that has joined. */
+export const headIn = (views: readonly PeerView[]): number | undefined =>
+  majorityFor(views, ({ status }) => status.head?.peerId)
+
+/** Undefined while the actor moves. */
+export const hostIn = (views: readonly PeerView[], type: string, name: string): number | undefined =>
+  majorityFor(views, (seen) => groupOf(seen, type, name)?.peer?.peerId)
+
 /**
  * The shards that lack something, as one peer sees it: they should run but have no live host, or have fewer live copies
  * than they ask for and could have, or so few that no other copy may be lost. Daemons whose peer is away do not count.
@@ -120,19 +139,23 @@ export const copiesOf = ({ replicas }: Pick<GroupStatus, 'replicas'>, members: S
 export const recoversWithout = (group: GroupStatus, lost: readonly (string | undefined)[]): boolean =>
   group.replicas.filter(({ peerId }) => !lost.includes(peerId)).length * 2 > group.replicas.length
 
-/** As one peer sees it: if the head and any other peer are lost at the same moment, every actor comes back. */
-export function survivesHeadAndOther(seen: PeerSnapshot): boolean {
-  const alive = aliveIn(seen)
-  const head = seen.status.head?.peerId
-  return (
-    alive.length >= 5 &&
-    seen.status.registryReplicas >= 5 &&
-    isWhole(seen) &&
-    alive.every((other) =>
-      seen.groups.every((group) => group.count === 0 || recoversWithout(group, [head, other])),
+/**
+ * If the head and any other peer are lost at the same moment, every actor comes back. Between two terms, a peer
+ * knows the replicas but no head, so the peers must also be settled.
+ */
+export const survivesHeadAndOther = (views: readonly PeerView[]): boolean =>
+  isWholeNow(views) &&
+  answering(views).every(({ seen }) => {
+    const alive = aliveIn(seen)
+    const head = seen.status.head?.peerId
+    return (
+      alive.length >= 5 &&
+      seen.status.registryReplicas >= 5 &&
+      alive.every((other) =>
+        seen.groups.every((group) => group.count === 0 || recoversWithout(group, [head, other])),
+      )
     )
-  )
-}
+  })
 
 const end = (id: string | undefined): string => (id === undefined ? 'unknown' : id.slice(-6))
 

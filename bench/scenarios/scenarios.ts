@@ -3,9 +3,9 @@
 import { ANSWERED_MS } from '../../testnet/bounds.ts'
 import { bridged, LINK_FAULTS } from '../../testnet/chaos/link-faults.ts'
 import type { FaultKind } from '../../testnet/chaos/plan.ts'
-import { among, at, type Choose, headOf, hostsOf, others, type Target } from '../../testnet/chaos/target.ts'
+import { among, at, type Choose, hostsOf, others, type Target } from '../../testnet/chaos/target.ts'
 import type { Testnet, TestnetOptions } from '../../testnet/testnet.ts'
-import { isWholeNow } from '../../testnet/view.ts'
+import { headIn, isWholeNow } from '../../testnet/view.ts'
 
 export interface Scenario {
   /** What happens. */
@@ -37,7 +37,7 @@ const cast =
     ) => ReturnType<Choose>,
   ): Choose =>
   (target, draws) => {
-    const head = headOf(target)
+    const head = headIn(target.views)
     const host = at(
       hostsOf(target).filter((peer) => peer !== head),
       draws[0]!,

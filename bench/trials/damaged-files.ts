@@ -92,7 +92,8 @@ class Mesh {
   /** Returns what the damaged peer did. Throws if a call is lost, or if the mesh does not become whole by itself. */
   async survive(file: string, damage: Damage): Promise<string> {
     const net = this.#net
-    const host = net.hostOf(await this.#healed(), ...ACTOR)
+    await this.#healed()
+    const host = await net.hostOf(...ACTOR)
     const [victim, late] = [(host + 1) % 3, (host + 2) % 3]
     if (/sst|blob/.test(file)) await this.#fillTable(host, victim)
     await this.#add(host, 140_000)

@@ -1,7 +1,8 @@
 // Kills the head and the host of an actor at the same moment, again and again on one mesh. Both return in between.
 
 import { createTestnet, type Testnet } from '../../testnet/testnet.ts'
-import { addToAll, mistakes, NAMES, type Outcome, round, spread, survivesBoth, type Trial } from './trial.ts'
+import { headIn, hostIn, survivesHeadAndOther } from '../../testnet/view.ts'
+import { addToAll, mistakes, NAMES, type Outcome, round, spread, type Trial } from './trial.ts'
 
 interface Round {
   /** Time until the mesh could survive the loss of both, with enough copies of registry and journals. */
@@ -60,12 +61,12 @@ async function killBoth(
   try {
     tokens.push(`${token}-before`)
     await addToAll(net, `${token}-before`)
-    const views = await net.waitUntil('host and head may be lost together', survivesBoth, 60_000)
+    const views = await net.waitUntil('host and head may be lost together', survivesHeadAndOther, 60_000)
     metrics.readyMs = round(performance.now() - since)
-    const head = net.headOf(views)
-    const name = NAMES.find((each) => net.hostOf(views, 'Ledger', each) !== head)
+    const head = headIn(views)!
+    const name = NAMES.find((each) => hostIn(views, 'Ledger', each) !== head)
     if (name === undefined) throw new Error('the head hosts every actor')
-    const host = net.hostOf(views, 'Ledger', name)
+    const host = await net.hostOf('Ledger', name)
 
     const others = NAMES.filter((each) => each !== name)
 

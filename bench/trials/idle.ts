@@ -3,8 +3,8 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { createTestnet, type Testnet } from '../../testnet/testnet.ts'
-import { answering } from '../../testnet/view.ts'
-import { addToAll, type Outcome, round, sleep, survivesBoth, type Trial } from './trial.ts'
+import { answering, survivesHeadAndOther } from '../../testnet/view.ts'
+import { addToAll, type Outcome, round, sleep, type Trial } from './trial.ts'
 
 interface Sample {
   readonly atS: number
@@ -25,7 +25,7 @@ const SAMPLES = 12
 export async function idle({ peers, minutes, say, teardown }: Trial): Promise<Outcome> {
   const net = await createTestnet(peers, { teardown })
   await addToAll(net, 'once')
-  await net.waitUntil('registry and journals are on enough peers', survivesBoth, 60_000)
+  await net.waitUntil('registry and journals are on enough peers', survivesHeadAndOther, 60_000)
   const since = performance.now()
   const samples = [await sample(net, 0)]
   for (let i = 1; i <= SAMPLES; i += 1) {

@@ -21,7 +21,8 @@ export async function manyPeers({ peers, say, teardown }: Trial): Promise<Outcom
   say(`all see all after ${upMs} ms; MiB: ${JSON.stringify(memoryOf(views))}`)
 
   await addToAll(net, 'first', names)
-  const head = net.headOf(await settled(net))
+  await settled(net)
+  const head = await net.head()
   const [witness, ...others] = running(net).filter((index) => index !== head) as [number, ...number[]]
   await load.begin(net, witness)
   await untilReady(metrics[witness]!)

@@ -1,7 +1,6 @@
 // Shared parts of the trials: ledgers that record which calls were applied, the condition for a fault, and numbers.
 
 import type { Testnet } from '../../testnet/testnet.ts'
-import { answering, type PeerView, survivesHeadAndOther } from '../../testnet/view.ts'
 
 /** The settings of a trial. `say` reports progress to people. */
 export interface Trial {
@@ -59,10 +58,6 @@ export async function mistakes(net: Testnet, tokens: readonly string[]): Promise
   }
   return wrong
 }
-
-/** Only then does the mesh promise to survive the loss of two peers at once. */
-export const survivesBoth = (views: readonly PeerView[]): boolean =>
-  answering(views).every(({ seen }) => survivesHeadAndOther(seen))
 
 export const round = (value: number, digits = 0): number => Number(value.toFixed(digits))
 

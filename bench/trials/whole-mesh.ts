@@ -1,8 +1,8 @@
 // Kills every peer at once under load, and starts them again. Then does the same with one replica's disk wiped.
 
 import { createTestnet, type Testnet } from '../../testnet/testnet.ts'
-import { answering } from '../../testnet/view.ts'
-import { NAMES, type Outcome, round, running, sleep, survivesBoth, type Trial } from './trial.ts'
+import { answering, survivesHeadAndOther } from '../../testnet/view.ts'
+import { NAMES, type Outcome, round, running, sleep, type Trial } from './trial.ts'
 
 const LOAD_MS = 4000
 const PER_SECOND = 40
@@ -36,7 +36,7 @@ async function killAll(
       timeoutMs: 30_000,
     })
   await sleep(LOAD_MS)
-  const views = await net.waitUntil('registry and journals are on enough peers', survivesBoth, 60_000)
+  const views = await net.waitUntil('registry and journals are on enough peers', survivesHeadAndOther, 60_000)
   // Wipes a replica that is not the actor's host, so that the lost copy matters.
   const entry = answering(views)[0]?.seen.groups[0]
   const replica = entry?.replicas.find(({ peerId }) => peerId !== entry.peer?.peerId)

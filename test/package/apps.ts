@@ -63,7 +63,7 @@ const net = await createTestnet(3, { actors: import.meta.resolve('./actors.mjs')
 try {
   await net.waitUntil('three copies', (views) => views.every(({ seen }) => isWhole(seen)))
   await net.call(0, 'Counter', 'a', 'increment')
-  const host = net.hostOf(await net.views(), 'Counter', 'a')
+  const host = await net.hostOf('Counter', 'a')
   await net.kill(host)
   assert.equal(await net.call((host + 1) % 3, 'Counter', 'a', 'increment'), 2)
 } finally {

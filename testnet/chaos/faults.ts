@@ -17,10 +17,10 @@ import { canFillDisk } from '../disk/full.ts'
 import type { LinkChange } from '../links/links.ts'
 import { canFreeze } from '../peer.ts'
 import type { Testnet } from '../testnet.ts'
-import { answering, isWhole, isWholeNow } from '../view.ts'
+import { answering, headIn, isWhole, isWholeNow } from '../view.ts'
 import { LINK_FAULTS } from './link-faults.ts'
 import type { FaultKind } from './plan.ts'
-import { type Attack, at, type Choose, headOf, hostsOf, one, others, running, spare } from './target.ts'
+import { type Attack, at, type Choose, hostsOf, one, others, running, spare } from './target.ts'
 
 /** A fault that happened, or why it did not. */
 export interface FaultRecord {
@@ -112,12 +112,12 @@ const CHOOSE: Readonly<Record<FaultKind, Choose>> = {
   ...LINK_FAULTS,
   kill: one((peer) => killed([peer])),
   'kill-head': (target) => {
-    const head = headOf(target)
+    const head = headIn(target.views)
     if (head === undefined || !running(target).includes(head)) return 'the head is unknown'
     return spare(target) < 1 ? 'no more peers can be spared' : killed([head])
   },
   'kill-host-and-head': (target, draws) => {
-    const head = headOf(target)
+    const head = headIn(target.views)
     const host = at(
       hostsOf(target).filter((peer) => peer !== head && running(target).includes(peer)),
       draws[0]!,

@@ -44,14 +44,7 @@ export const running = ({ net, away }: Target): readonly number[] =>
     .map(({ number }) => number)
 export const spare = ({ net, away }: Target): number => Math.ceil(net.peers.length / 2) - 1 - away.size
 
-/** The peer that a majority of the others considers the head and the host of some actor. */
-export function headOf({ net, views }: Target): number | undefined {
-  try {
-    return net.headOf(views)
-  } catch {
-    return undefined
-  }
-}
+/** The peers that some peer considers the host of an actor. */
 export function hostsOf({ net, views }: Target): readonly number[] {
   const ids = new Set(answering(views).flatMap(({ seen }) => seen.groups.map(({ peer }) => peer?.peerId)))
   return net.peers.filter(({ peerId }) => peerId !== undefined && ids.has(peerId)).map(({ number }) => number)

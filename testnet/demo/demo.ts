@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createTestnet, type Testnet } from '../testnet.ts'
-import { answering, glimpse, groupOf, isWhole, type PeerGlimpse, type PeerView } from '../view.ts'
+import { answering, glimpse, groupOf, headIn, isWhole, type PeerGlimpse, type PeerView } from '../view.ts'
 import { type Comparison, type Kill, Tally } from './tally.ts'
 
 export interface DemoOptions {
@@ -138,7 +138,7 @@ class Demo {
     await this.#calm()
     await this.#killAndRecover(net, 'busiest host', busiestHost)
     await this.#calm()
-    await this.#killAndRecover(net, 'head', (views) => net.headOf(views))
+    await this.#killAndRecover(net, 'head', headIn)
     await this.#calm()
     const reunited = await this.#bringBack(net)
     await this.#calm()
@@ -165,11 +165,11 @@ class Demo {
   async #killAndRecover(
     net: Testnet,
     what: string,
-    choose: (views: readonly PeerView[]) => number,
+    choose: (views: readonly PeerView[]) => number | undefined,
   ): Promise<void> {
     this.#beginStep(USUAL_RECOVERY_MS)
-    const views = await net.views()
-    const peer = choose(views)
+    const views = await net.waitUntil(`the ${what} is known`, (all) => choose(all) !== undefined)
+    const peer = choose(views) as number
     const { peerId } = net.peer(peer)
     const witness = answering(views).find((view) => view.number !== peer)
     if (peerId === undefined || witness === undefined) throw new Error('there is nobody to kill')
@@ -279,13 +279,13 @@ class Demo {
 }
 
 /** Never the head, which is killed next. */
-function busiestHost(views: readonly PeerView[]): number {
-  const hosts = answering(views)
-    .filter(({ seen }) => !seen.status.isHead)
+function busiestHost(views: readonly PeerView[]): number | undefined {
+  const head = headIn(views)
+  if (head === undefined) return undefined
+  const [busiest] = answering(views)
+    .filter(({ number }) => number !== head)
     .sort((a, b) => b.seen.status.actorsHere - a.seen.status.actorsHere)
-  const [busiest] = hosts
-  if (busiest === undefined) throw new Error('no peer but the head answers')
-  return busiest.number
+  return busiest?.number
 }
 
 async function until(holds: () => boolean | Promise<boolean>, timeoutMs: number): Promise<boolean> {

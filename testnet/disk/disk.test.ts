@@ -14,7 +14,7 @@ const tokens = Array.from({ length: TOKENS }, (_, n) => `t${n}`)
 
 async function hostAndCaller(net: Testnet): Promise<readonly [host: number, caller: number]> {
   await net.call(0, 'Ledger', 'a', 'tokens')
-  const host = net.hostOf(await net.views(), 'Ledger', 'a')
+  const host = await net.hostOf('Ledger', 'a')
   return [host, net.peers.find(({ number }) => number !== host)!.number]
 }
 
@@ -44,7 +44,8 @@ test.skipIf(!canFillDisk()).each([0, 700, 5000])(
     expect(
       warnings.filter((text) => /^this peer stops: .+ Free disk space or repair the disk/.test(text)),
     ).toHaveLength(1)
-    expect(net.hostOf(await net.noticed(host), 'Ledger', 'a')).not.toBe(host)
+    await net.noticed(host)
+    expect(await net.hostOf('Ledger', 'a')).not.toBe(host)
     await net.start(host)
     await net.settled()
     await allAgree(net)

@@ -180,7 +180,7 @@ onDisks(
     await mesh.fill()
     const { actors } = await mesh.control().send('POST /v1/backup', { file: join(mesh.dir, 'backup') })
     expect(actors).toBeGreaterThan(200)
-    await net.kill(net.headOf(await net.views()))
+    await net.kill(await net.head())
     await mesh.readBack()
     await Promise.all(net.peers.map(({ number }) => net.kill(number)))
     await Promise.all(net.peers.map(({ number }) => net.start(number)))

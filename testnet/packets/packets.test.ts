@@ -102,7 +102,7 @@ test.skipIf('missing' in found)(
   async () => {
     const net = await createTestnet(3, { links: 'packets', teardown: onTestFinished })
     await net.call(0, 'Ledger', 'a', 'tokens')
-    const host = net.hostOf(await net.views(), 'Ledger', 'a')
+    const host = await net.hostOf('Ledger', 'a')
     const [caller, other] = net.peers.map(({ number }) => number).filter((number) => number !== host)
     const acknowledged: string[] = []
     const before = net.links.packets!

@@ -276,7 +276,8 @@ test('[undefined-opens-nothing]: no option falls back to a wider default, also i
 
 test('a host that was misled passes on nothing that its author may not write', async () => {
   const nodes = await meshWith('host', 'host')
-  const [node, carrier] = nodes.filter((each) => !each.status().isHead) as [MeshNode, MeshNode]
+  const head = await vi.waitUntil(() => nodes.find((each) => each.status().isHead), 30_000)
+  const [node, carrier] = nodes.filter((each) => each !== head) as [MeshNode, MeshNode]
   const [victim, own] = [insideOf(node).driver, insideOf(carrier).driver]
   const signing = vi.spyOn(Authorizer.prototype, 'sign')
   const stranger = insideOf(await start()).driver
@@ -419,7 +420,7 @@ test('[pointer-needs-signature]: a host that was away takes over from replicas a
     [b, c, d].map(({ dataDir }) => start({ dataDir, keep: dataDir !== d.dataDir })),
   )
   expect(await counterAt(rest[2]!).increment()).toBe(2)
-  expect(rest.map((node) => node.status().isHead)).toEqual([false, false, true])
+  await soon(() => expect(rest.map((node) => node.status().isHead)).toEqual([false, false, true]))
   const began = performance.now()
   await rest[2]!.leave()
   expect(performance.now() - began).toBeLessThan(insideOf(d).driver.settings.leaveTimeoutMs / 2)

@@ -191,7 +191,10 @@ describe('an expulsion', () => {
     'of %s ends its node, and its actors continue elsewhere',
     async (who) => {
       const nodes = await meshWith('admin', 'admin', 'admin')
-      const gone = nodes.find((node) => node.status().isHead === (who === 'the head'))!
+      const gone = await vi.waitUntil(
+        () => nodes.find((node) => node.status().isHead === (who === 'the head')),
+        30_000,
+      )
       const others = nodes.filter((node) => node !== gone)
       const by = others[0]!
       const names = Array.from({ length: 12 }, (_, n) => `${n}`)
