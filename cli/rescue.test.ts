@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import type { ActorStatus } from '../node/api/status.ts'
 import { createTestnet } from '../testnet/testnet.ts'
-import { answering, groupOf } from '../testnet/view.ts'
+import { answering, groupOf, isAtRest, survivesHeadAndOther } from '../testnet/view.ts'
 import { cli } from './test-support/run-cli.ts'
 
 const NAMES = Array.from({ length: 8 }, (_, i) => `ledger-${i}`)
@@ -19,14 +19,16 @@ test('mesh rescue: three of five peers are gone for good, and the other two cont
   const on = (index: number, ...argv: string[]) => cli([...argv, '--data-dir', net.peer(index).dir])
   for (const type of PINNED) await net.call(0, type, 'pinned', 'add', ['before'], 60_000)
   for (const name of NAMES) await add(name, 'before')
+  // With fewer, the two that stay could be a majority. And between two terms, a rescue is refused for other reasons.
+  await net.waitUntil(
+    'all keep the registry',
+    (views) => isAtRest(views) && answering(views).every(({ seen }) => seen.status.registryReplicas === 5),
+    60_000,
+  )
   const refused = await on(0, 'rescue', '--accept-loss')
   expect(refused.code).toBe(1)
   expect(refused.err).toMatch(/hears the head|has a new head/)
 
-  // With fewer, the two that stay could be a majority.
-  await net.waitUntil('all keep the registry', (views) =>
-    answering(views).every(({ seen }) => seen.status.registryReplicas === 5),
-  )
   await Promise.all([2, 3, 4].map((index) => net.kill(index)))
   for (const index of [2, 3, 4]) await net.noticed(index)
   await net.waitUntil(
@@ -84,12 +86,16 @@ test('mesh rescue: three of five peers are gone for good, and the other two cont
 test('mesh rescue <peer>: a lost peer has one replica left, and its actors continue from that', async () => {
   const net = await createTestnet(7, { teardown: onTestFinished, peer: () => ({ control: true }) })
   for (const each of NAMES) await net.call(0, 'Ledger', each, 'add', ['before'], 60_000)
-  const views = await net.settled()
+  const views = await net.waitUntil(
+    'the head and its replicas stay as they are',
+    survivesHeadAndOther,
+    60_000,
+  )
   // The head's own journals have five replicas and survive the loss of two, so this loses a journal of another peer.
   const { seen } = answering(views)[0]!
   const ledger = NAMES.find((each) => groupOf(seen, 'Ledger', each)?.replicas.length === 3)!
   const chosen = groupOf(seen, 'Ledger', ledger)!
-  const host = await net.hostOf('Ledger', ledger)
+  const host = net.peers.findIndex(({ peerId }) => peerId === chosen.peer!.peerId)
   const replicas = chosen.replicas.map(({ peerId }) => net.peers.findIndex((peer) => peer.peerId === peerId))
   const second = replicas.find((index) => index !== host)!
   const at = net.peers.findIndex(({ number }) => number !== host && !replicas.includes(number))

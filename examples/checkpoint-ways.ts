@@ -90,7 +90,7 @@ async function through(
       .process(n, n)
   for (let n = 1; n <= 10; n += 1) await process(n)
   await mesh.copied()
-  const host = mesh.hostOf(type.name, 'one')
+  const host = await mesh.hostOf(type.name, 'one')
   await host.close()
   const total = await process(11)
   print(`${what}: ${total}, after the end of ${host.name}`)

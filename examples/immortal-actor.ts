@@ -38,7 +38,7 @@ export async function main(): Promise<MyState> {
     const immortal = caller!.actor(ImmortalActor, 'one')
     for (let value = 1; value <= 10; value += 1) await immortal.process(value)
 
-    const host = mesh.hostOf('ImmortalActor', 'one')
+    const host = await mesh.hostOf('ImmortalActor', 'one')
     print(`10 values processed on ${host.name}; ${host.name} stops now`)
     await host.close()
 

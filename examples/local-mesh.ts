@@ -10,8 +10,8 @@ import { type ActorClasses, createNode, type GroupStatus, type MeshNode, type Pe
 
 export interface LocalMesh {
   readonly nodes: readonly MeshNode[]
-  /** The node on which an actor runs. */
-  hostOf(type: string, name: string): MeshNode
+  /** The node on which an actor runs. While the actor moves, this waits for the next one. */
+  hostOf(type: string, name: string): Promise<MeshNode>
   /** Resolves when enough running nodes have copies of the registry and of every actor. Then one more of them may stop. */
   copied(): Promise<void>
   end(): Promise<void>
@@ -34,12 +34,14 @@ export async function startLocalMesh(size: number, actors: ActorClasses): Promis
 
   return {
     nodes,
-    hostOf(type, name) {
-      const up = nodes.find((node) => !closed.has(node)) ?? founder
-      const seen = up.actor(type, name).status()
-      const host = nodes.find((node) => node.peerId === seen?.peer?.peerId)
-      if (host === undefined) throw new Error(`${type}/${name} has no host at the moment`)
-      return host
+    async hostOf(type, name) {
+      for (const until = Date.now() + 30_000; Date.now() < until; await sleep(20)) {
+        const up = nodes.filter((node) => !closed.has(node))
+        const seen = up[0]?.actor(type, name).status()
+        const host = up.find((node) => node.peerId === seen?.peer?.peerId)
+        if (host !== undefined) return host
+      }
+      throw new Error(`${type}/${name} has had no host for 30 seconds`)
     },
     async copied() {
       const isUp = (peer: PeerRef | null): boolean =>

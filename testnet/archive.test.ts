@@ -77,7 +77,13 @@ test.skipIf(!hasSeaweed)(
     const since = Date.now()
     const clients = Array.from({ length: 6 }, (_, index) => client(index))
     await work()
-    await crash(await net.head()) // The head has the lowest ID, so it is the archiver, too.
+    const lowest = net.peers.map(({ peerId }) => peerId).sort()[0]
+    await net.waitUntil(
+      'the lowest ID, which archives, is the head, too',
+      (views) => views.every(({ seen }) => seen?.status.head?.peerId === lowest),
+      60_000,
+    )
+    await crash(await net.head())
     await net.deploy()
     bucket.setOutage('refusing')
     await work()

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { createNode } from '../node/index.ts'
 import { createTestnet, type Testnet } from './testnet.ts'
-import { answering, groupOf, headIn, isWhole, survivesHeadAndOther } from './view.ts'
+import { answering, groupOf, headIn, hostIn, isWhole, survivesHeadAndOther } from './view.ts'
 
 const NAMES = Array.from({ length: 12 }, (_, i) => `ledger-${i}`)
 
@@ -52,9 +52,8 @@ test('the head is killed, and comes back with its disk', async () => {
   await addToAll(net, 'before', running(net))
   const head = await net.head()
   await net.kill(head)
-  const next = net.head()
-  await addToAll(net, 'between', running(net))
-  expect(running(net)).toContain(await next)
+  const [next] = await Promise.all([net.head(), addToAll(net, 'between', running(net))])
+  expect(running(net)).toContain(next)
   await net.start(head)
   await net.settled()
   await addToAll(net, 'after', running(net))
@@ -64,9 +63,9 @@ test('the head is killed, and comes back with its disk', async () => {
 test('head and host are killed at the same moment', async () => {
   const net = await createTestnet(5, { teardown: onTestFinished })
   await addToAll(net, 'before', running(net))
-  const views = await net.waitUntil('every actor outlives the loss of two', survivesHeadAndOther)
+  const views = await net.waitUntil('every actor outlives the loss of two', survivesHeadAndOther, 60_000)
   const head = headIn(views)!
-  const hosts = await Promise.all(NAMES.map((name) => net.hostOf('Ledger', name)))
+  const hosts = NAMES.flatMap((name) => hostIn(views, 'Ledger', name) ?? [])
   const host = hosts.find((each) => each !== head)!
   await Promise.all([net.kill(head), net.kill(host)])
   await addToAll(net, 'after', running(net))

@@ -369,7 +369,7 @@ export class Testnet {
 
   /**
    * The number of the peer that hosts an actor, according to a majority of the answering peers. During a move or a
-   * failover, it waits for the next host. Rejects like `waitUntil`, for example if the actor was never called.
+   * failover, it waits for the next host. Rejects like `waitUntil` if there is none in time.
    */
   hostOf(type: string, name: string, timeoutMs?: number): Promise<number> {
     return this.#agreed(`the host of ${type}/${name}`, (views) => hostIn(views, type, name), timeoutMs)

@@ -84,15 +84,16 @@ test('whole: as many copies as are asked for, or as there are live peers that ke
 
 const FIVE = ['A', 'B', 'C', 'D', 'E']
 
-test('five replicas are not enough to lose the head, while only the head knows that its term has begun', () => {
-  const knownTo = (ids: readonly string[]) =>
+test('five replicas are not enough to lose the head, until all know the lowest ID as head', () => {
+  const knownTo = (ids: readonly string[], elected = 'A') =>
     FIVE.map((id, number) => {
-      const { status, ...rest } = seen(FIVE, 'C')
+      const { status, ...rest } = seen(FIVE, elected)
       const head = ids.includes(id) ? status.head : null
       return { ...view(id, { ...rest, status: { ...status, registryReplicas: 5, head } }), number }
     })
-  expect([headIn(knownTo(['C'])), survivesHeadAndOther(knownTo(['C']))]).toEqual([undefined, false])
-  expect([headIn(knownTo(FIVE)), survivesHeadAndOther(knownTo(FIVE))]).toEqual([2, true])
+  expect([headIn(knownTo(['A'])), survivesHeadAndOther(knownTo(['A']))]).toEqual([undefined, false])
+  expect([headIn(knownTo(FIVE)), survivesHeadAndOther(knownTo(FIVE))]).toEqual([0, true])
+  expect([headIn(knownTo(FIVE, 'C')), survivesHeadAndOther(knownTo(FIVE, 'C'))]).toEqual([2, false])
 })
 
 test('a host is the peer that a majority names, as long as its process exists', () => {

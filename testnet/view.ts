@@ -130,6 +130,11 @@ export const isWhole = ({ status, ...seen }: Pick<PeerSnapshot, keyof SeenMesh |
 export const isWholeNow = (views: readonly PeerView[]): boolean =>
   isSettled(views) && answering(views).every(({ seen }) => isWhole(seen))
 
+/** The lowest peer is the head already: otherwise it may be about to take over. */
+export const isAtRest = (views: readonly PeerView[]): boolean =>
+  isWholeNow(views) &&
+  answering(views).every(({ seen }) => seen.status.head?.peerId === [...aliveIn(seen)].sort()[0])
+
 /** The number of the shard's live replicas. */
 export const copiesOf = ({ replicas }: Pick<GroupStatus, 'replicas'>, members: SeenMesh['members']): number =>
   replicas.filter(({ peerId }) => members.some((each) => each.peerId === peerId && each.liveness === 'alive'))
@@ -140,11 +145,11 @@ export const recoversWithout = (group: GroupStatus, lost: readonly (string | und
   group.replicas.filter(({ peerId }) => !lost.includes(peerId)).length * 2 > group.replicas.length
 
 /**
- * If the head and any other peer are lost at the same moment, every actor comes back. Between two terms, a peer
- * knows the replicas but no head, so the peers must also be settled.
+ * If the head and any other peer are lost at the same moment, every actor comes back. That depends on who the
+ * head is, so no change of head may be under way or due.
  */
 export const survivesHeadAndOther = (views: readonly PeerView[]): boolean =>
-  isWholeNow(views) &&
+  isAtRest(views) &&
   answering(views).every(({ seen }) => {
     const alive = aliveIn(seen)
     const head = seen.status.head?.peerId

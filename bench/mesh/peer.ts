@@ -148,8 +148,15 @@ export async function remove({ type, names }: Pick<Target, 'type' | 'names'>): P
   await each(names.length, 256, (n) => running().deleteActor(type, names[n]!))
 }
 
-/** The name of the head according to this peer. */
-export const head = (): string => running().status().head?.name ?? ''
+/** The name of the head according to this peer. Between two terms, it waits. */
+export async function head(): Promise<string> {
+  let name = ''
+  await until('a head', () => {
+    name = running().status().head?.name ?? ''
+    return name !== ''
+  })
+  return name
+}
 
 /** Calls the target's actors in turn, in a loop. */
 export function calls({ type, method, names, ...plan }: Target & Load): Promise<Measured> {

@@ -5,7 +5,7 @@ import type { ChaosStage } from '../../testnet/chaos/chaos.ts'
 import { drawsOf } from '../../testnet/chaos/plan.ts'
 import { machineNow } from '../../testnet/chaos/workload.ts'
 import { seededRandom } from '../../testnet/random.ts'
-import { aliveIn, answering, isWholeNow, type PeerView } from '../../testnet/view.ts'
+import { isAtRest, isWholeNow } from '../../testnet/view.ts'
 import type { Scenario } from './scenarios.ts'
 
 const WHOLE_MS = 60_000
@@ -46,8 +46,3 @@ export async function stage(
     WHOLE_MS,
   )
 }
-
-/** The lowest peer is the head already: otherwise it may be about to take over. */
-const isAtRest = (views: readonly PeerView[]): boolean =>
-  isWholeNow(views) &&
-  answering(views).every(({ seen }) => seen.status.head?.peerId === [...aliveIn(seen)].sort()[0])

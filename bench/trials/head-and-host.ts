@@ -64,9 +64,9 @@ async function killBoth(
     const views = await net.waitUntil('host and head may be lost together', survivesHeadAndOther, 60_000)
     metrics.readyMs = round(performance.now() - since)
     const head = headIn(views)!
-    const name = NAMES.find((each) => hostIn(views, 'Ledger', each) !== head)
+    const name = NAMES.find((each) => (hostIn(views, 'Ledger', each) ?? head) !== head)
     if (name === undefined) throw new Error('the head hosts every actor')
-    const host = await net.hostOf('Ledger', name)
+    const host = hostIn(views, 'Ledger', name)!
 
     const others = NAMES.filter((each) => each !== name)
 

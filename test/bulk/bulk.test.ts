@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { defaultMeshSettings } from '../../node/index.ts'
 import { createTestnet } from '../../testnet/testnet.ts'
-import { answering, isSettled } from '../../testnet/view.ts'
+import { answering, isAtRest } from '../../testnet/view.ts'
 
 const MB = 1024 * 1024
 /**
@@ -45,12 +45,10 @@ test('arguments and results of 60 MB arrive without a false alarm, and larger on
   }
   const [one, two] = [...names.values()] as [string, string]
   // The start is complete when three peers keep the registry, and the head has the lowest ID.
-  const started = await net.waitUntil('the mesh has come to rest', (views) => {
-    const seen = answering(views).map((view) => view.seen)
-    const lowest = seen.map(({ status }) => status.peerId).sort()[0]
-    const atRest = seen.every(({ status }) => status.head?.peerId === lowest && status.registryReplicas === 3)
-    return isSettled(views) && atRest
-  })
+  const started = await net.waitUntil(
+    'the mesh has come to rest',
+    (views) => isAtRest(views) && answering(views).every(({ seen }) => seen.status.registryReplicas === 3),
+  )
   const terms = started.map(({ seen }) => seen?.status.term)
   events.length = 0
 

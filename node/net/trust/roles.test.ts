@@ -29,6 +29,7 @@ import {
   Counter,
   insideOf,
   isWhole,
+  lastingHead,
   meshWith,
   secretOf,
   soon,
@@ -276,7 +277,7 @@ test('[undefined-opens-nothing]: no option falls back to a wider default, also i
 
 test('a host that was misled passes on nothing that its author may not write', async () => {
   const nodes = await meshWith('host', 'host')
-  const head = await vi.waitUntil(() => nodes.find((each) => each.status().isHead), 30_000)
+  const head = await lastingHead(nodes)
   const [node, carrier] = nodes.filter((each) => each !== head) as [MeshNode, MeshNode]
   const [victim, own] = [insideOf(node).driver, insideOf(carrier).driver]
   const signing = vi.spyOn(Authorizer.prototype, 'sign')

@@ -21,6 +21,7 @@ import {
   Counter,
   insideOf,
   isWhole,
+  lastingHead,
   meshWith,
   named,
   secretOf,
@@ -191,10 +192,8 @@ describe('an expulsion', () => {
     'of %s ends its node, and its actors continue elsewhere',
     async (who) => {
       const nodes = await meshWith('admin', 'admin', 'admin')
-      const gone = await vi.waitUntil(
-        () => nodes.find((node) => node.status().isHead === (who === 'the head')),
-        30_000,
-      )
+      const head = await lastingHead(nodes)
+      const gone = who === 'the head' ? head : nodes.find((node) => node !== head)!
       const others = nodes.filter((node) => node !== gone)
       const by = others[0]!
       const names = Array.from({ length: 12 }, (_, n) => `${n}`)

@@ -65,6 +65,15 @@ export async function meshWith<const Roles extends readonly Role[]>(
   return nodes as never
 }
 
+/** The node with the lowest ID, once all follow it. An earlier head would hand over in the middle of a test. */
+export async function lastingHead(nodes: readonly MeshNode[]): Promise<MeshNode> {
+  const lowest = nodes.reduce((one, other) => (one.peerId < other.peerId ? one : other))
+  await soon(() => {
+    for (const node of nodes) expect(node.status().head?.peerId).toBe(lowest.peerId)
+  })
+  return lowest
+}
+
 export const isWhole = (nodes: readonly MeshNode[]): Promise<void> =>
   soon(() => {
     for (const node of nodes)
