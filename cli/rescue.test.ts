@@ -23,7 +23,6 @@ test('mesh rescue: three of five peers are gone for good, and the other two cont
   await net.waitUntil(
     'all keep the registry',
     (views) => isAtRest(views) && answering(views).every(({ seen }) => seen.status.registryReplicas === 5),
-    60_000,
   )
   const refused = await on(0, 'rescue', '--accept-loss')
   expect(refused.code).toBe(1)
@@ -86,11 +85,7 @@ test('mesh rescue: three of five peers are gone for good, and the other two cont
 test('mesh rescue <peer>: a lost peer has one replica left, and its actors continue from that', async () => {
   const net = await createTestnet(7, { teardown: onTestFinished, peer: () => ({ control: true }) })
   for (const each of NAMES) await net.call(0, 'Ledger', each, 'add', ['before'], 60_000)
-  const views = await net.waitUntil(
-    'the head and its replicas stay as they are',
-    survivesHeadAndOther,
-    60_000,
-  )
+  const views = await net.waitUntil('the head and its replicas stay as they are', survivesHeadAndOther)
   // The head's own journals have five replicas and survive the loss of two, so this loses a journal of another peer.
   const { seen } = answering(views)[0]!
   const ledger = NAMES.find((each) => groupOf(seen, 'Ledger', each)?.replicas.length === 3)!

@@ -13,6 +13,7 @@ import { ControlClient } from '../node/ops/control/client.ts'
 import { seededRandom } from './random.ts'
 import { Account, OPENING } from './test-support/bank.ts'
 import { createTestnet } from './testnet.ts'
+import { isLedByLowest } from './view.ts'
 
 const PEERS = [0, 1, 2]
 const NAMES = Array.from({ length: 12 }, (_, n) => `${n}`)
@@ -77,12 +78,7 @@ test.skipIf(!hasSeaweed)(
     const since = Date.now()
     const clients = Array.from({ length: 6 }, (_, index) => client(index))
     await work()
-    const lowest = net.peers.map(({ peerId }) => peerId).sort()[0]
-    await net.waitUntil(
-      'the lowest ID, which archives, is the head, too',
-      (views) => views.every(({ seen }) => seen?.status.head?.peerId === lowest),
-      60_000,
-    )
+    await net.waitUntil('the lowest ID, which archives, is the head, too', isLedByLowest)
     await crash(await net.head())
     await net.deploy()
     bucket.setOutage('refusing')

@@ -63,7 +63,7 @@ test('the head is killed, and comes back with its disk', async () => {
 test('head and host are killed at the same moment', async () => {
   const net = await createTestnet(5, { teardown: onTestFinished })
   await addToAll(net, 'before', running(net))
-  const views = await net.waitUntil('every actor outlives the loss of two', survivesHeadAndOther, 60_000)
+  const views = await net.waitUntil('every actor outlives the loss of two', survivesHeadAndOther)
   const head = headIn(views)!
   const hosts = NAMES.flatMap((name) => hostIn(views, 'Ledger', name) ?? [])
   const host = hosts.find((each) => each !== head)!

@@ -131,9 +131,12 @@ export const isWholeNow = (views: readonly PeerView[]): boolean =>
   isSettled(views) && answering(views).every(({ seen }) => isWhole(seen))
 
 /** The lowest peer is the head already: otherwise it may be about to take over. */
-export const isAtRest = (views: readonly PeerView[]): boolean =>
-  isWholeNow(views) &&
+export const isLedByLowest = (views: readonly PeerView[]): boolean =>
+  isSettled(views) &&
   answering(views).every(({ seen }) => seen.status.head?.peerId === [...aliveIn(seen)].sort()[0])
+
+/** No change of head is due, and no copy is missing. */
+export const isAtRest = (views: readonly PeerView[]): boolean => isLedByLowest(views) && isWholeNow(views)
 
 /** The number of the shard's live replicas. */
 export const copiesOf = ({ replicas }: Pick<GroupStatus, 'replicas'>, members: SeenMesh['members']): number =>
