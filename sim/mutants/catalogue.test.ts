@@ -34,6 +34,17 @@ test('every bug names a directed test, because any change gives a seed another r
   expect(MUTANTS.filter(({ tests }) => !tests.some(isDirected)).map(({ name }) => name)).toEqual([])
 })
 
+test('a bug outside mesh/ and checkpoint/ names the guarantee that it breaks, and a guarantee has three at most', () => {
+  const page = read('docs/guarantees.md').replace(/\[([^\]]+)\]\([^)]+\)/g, '$1')
+  const guarantees = [...page.matchAll(/^(?:### |\*\*)(.+)/gm)].map(([, text = '']) => text)
+  const outside = MUTANTS.filter(({ patch }) => !patch.some(({ file }) => /^(mesh|checkpoint)\//.test(file)))
+  const byGuarantee = Map.groupBy(outside, ({ guarantee }) =>
+    guarantees.find((text) => guarantee !== undefined && text.startsWith(guarantee)),
+  )
+  expect(byGuarantee.get(undefined)?.map(({ name }) => name)).toBeUndefined()
+  expect([...byGuarantee].filter(([, bugs]) => bugs.length > 3).map(([text]) => text)).toEqual([])
+})
+
 test('every bug from the description of the protocol is planted, each under its own name', () => {
   const names = MUTANTS.map(({ name }) => name)
   expect(new Set(names).size).toBe(names.length)

@@ -21,18 +21,18 @@ function mutantOf(paragraph: string): Mutant {
   if (name === undefined || rule === undefined) throw new Error(`no name with its rule in brackets: ${head}`)
   const changes: { file: string; from: string[]; to: string[] }[] = []
   const tests: Detector[] = []
-  let beyondSeeds: string | undefined
+  const notes: { guarantee?: string; beyondSeeds?: string } = {}
   for (const line of lines) {
     const [, file, title] = /^([\w./-]+\.ts)(?:: (.+))?$/.exec(line) ?? []
     if (/^-( |$)/.test(line)) changes.at(-1)?.from.push(line.slice(2))
     else if (/^\+( |$)/.test(line)) changes.at(-1)?.to.push(line.slice(2))
-    else if (line.startsWith('beyond seeds: ')) beyondSeeds = line.slice('beyond seeds: '.length)
+    else if (line.startsWith('guarantee: ')) notes.guarantee = line.slice('guarantee: '.length)
+    else if (line.startsWith('beyond seeds: ')) notes.beyondSeeds = line.slice('beyond seeds: '.length)
     else if (file?.endsWith('.test.ts')) tests.push({ file, ...(title === undefined ? {} : { title }) })
     else if (file !== undefined && title === undefined) changes.push({ file, from: [], to: [] })
     else throw new Error(`${name}: neither a file, nor a change, nor a test: ${line}`)
   }
-  const patch = changes.map(hunkOf)
-  return { name, rule, breaks, patch, ...(beyondSeeds === undefined ? {} : { beyondSeeds }), tests }
+  return { name, rule, breaks, ...notes, patch: changes.map(hunkOf), tests }
 }
 
 /** Lines without a replacement are removed completely. */

@@ -22,6 +22,8 @@ export interface Mutant {
   readonly rule: string
   /** The effect of the bug in one sentence. */
   readonly breaks: string
+  /** The first words of the guarantee in docs/guarantees.md that the bug breaks. */
+  readonly guarantee?: string
   readonly patch: readonly Hunk[]
   /** Why random seeds cannot find the bug. Then only the tests are run. */
   readonly beyondSeeds?: string
