@@ -69,7 +69,6 @@ test('every peer shows the newest moment, and a verification names a missing obj
     )
     expect(await (await get('/metrics')).text()).toMatch(/^actor_mesh_archive_age_seconds\S* \d/m)
   }
-  expect((await first.mesh('top', '--once')).out).toContain('newest moment in the archive: 2')
   expect(unwrapped((await first.mesh('archive')).out)).toMatch(/in timeline 1 note: unless all hosts share/)
   const sound = await second.mesh('archive', 'verify')
   expect(sound).toMatchObject({ code: 0, err: '' })

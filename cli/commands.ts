@@ -14,7 +14,6 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
   'Look at the mesh': {
     status: async () => (await import('./status.ts')).statusCommand,
     dash: async () => (await import('./dash.ts')).dashCommand,
-    top: async () => (await import('./top.ts')).topCommand,
     reports: async () => (await import('./reports.ts')).reportsCommand,
     wait: async () => (await import('./wait.ts')).waitCommand,
   },

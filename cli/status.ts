@@ -3,7 +3,6 @@
 import { withNames } from '../mesh/peer-names.ts'
 import type { ConsumerStatus } from '../node/api/consumers.ts'
 import type { NodeStatus } from '../node/api/node.ts'
-import { measuredPeers } from '../node/ops/observe/summary.ts'
 import { archiveFacts } from './helpers/archive-text.ts'
 import type { CommandSpec } from './helpers/command.ts'
 import { consumerLine } from './helpers/consumer-line.ts'
@@ -22,7 +21,8 @@ export const statusCommand: CommandSpec = {
       client.send('POST /v1/consumers').catch(() => []),
     ])
     // A stuck actor or an index replica is known to its host only.
-    const all = [own, ...measuredPeers(metrics).filter(({ peer }) => peer.peerId !== own.peerId)]
+    const measured = metrics.filter((each) => each.missing === undefined)
+    const all = [own, ...measured.filter(({ peer }) => peer.peerId !== own.peerId)]
     const warnings = [...new Set(all.flatMap((each) => each.warnings))]
     const indexes = all.flatMap((each) => each.indexes ?? [])
     const status: NodeStatus = { ...own, warnings, ...(indexes.length > 0 && { indexes }) }

@@ -33,7 +33,7 @@ export const size = (bytes: number): string =>
 export const gapText = ({ from, to, why }: ArchiveGap): string => `from ${iso(from)} to ${iso(to)}: ${why}`
 
 /** The newest moment with its age, or why there is none. */
-export function newestText({ newest, firstUpload }: ArchiveStatus): string {
+function newestText({ newest, firstUpload }: ArchiveStatus): string {
   if (newest !== undefined) return `${iso(newest)} (${duration(Math.max(0, Date.now() - newest))} ago)`
   return firstUpload === undefined
     ? 'none known yet'

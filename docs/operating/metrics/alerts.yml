@@ -88,7 +88,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.actor_mesh_actor_type }} has been running a method for {{ $value | humanizeDuration }}."
-          description: Further calls of that actor wait. "mesh top" names it.
+          description: Further calls of that actor wait. "mesh dash" names it.
 
       - alert: ActorMeshCallsWait
         expr: actor_mesh_mailbox_longest_wait_seconds > 10
@@ -96,7 +96,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Calls of {{ $labels.actor_mesh_actor_type }} wait for {{ $value | humanizeDuration }}.
-          description: An actor gets more calls than it can run. "mesh top" names it.
+          description: An actor gets more calls than it can run. "mesh dash" names it.
 
       - alert: ActorMeshMethodFails
         expr: |

@@ -10,7 +10,6 @@ import type { MethodMetrics } from '../../api/metrics.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import { roughly } from './lasting-warnings.ts'
 import type { PlacedActor } from './placed-actor.ts'
-import { errorsOf } from './summary.ts'
 
 /** One actor, as its host and this peer's registry show it. */
 export interface SeenActor {
@@ -325,3 +324,6 @@ function some(names: readonly string[]): string {
   const all = [...names.slice(0, MOST_NAMED), ...(more > 0 ? [`${more} more`] : [])]
   return all.length < 2 ? all.join('') : `${all.slice(0, -1).join(', ')} and ${all.at(-1)}`
 }
+
+const errorsOf = ({ errors }: MethodMetrics): number =>
+  Object.values(errors).reduce((sum, count) => sum + count, 0)
