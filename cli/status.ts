@@ -21,7 +21,7 @@ export const statusCommand: CommandSpec = {
       client.send('POST /v1/consumers').catch(() => []),
     ])
     // A stuck actor or an index replica is known to its host only.
-    const measured = metrics.filter((each) => each.missing === undefined)
+    const measured = metrics.flatMap((each) => (each.missing === undefined ? [each] : []))
     const all = [own, ...measured.filter(({ peer }) => peer.peerId !== own.peerId)]
     const warnings = [...new Set(all.flatMap((each) => each.warnings))]
     const indexes = all.flatMap((each) => each.indexes ?? [])
