@@ -18,10 +18,9 @@ import { shapes } from './cases/shapes.ts'
 import { activation, spawn } from './cases/spawn.ts'
 import { type StackOptions, stack } from './cases/stack.ts'
 import { start } from './cases/start.ts'
-import { strangers } from './cases/strangers.ts'
 import { watchers } from './cases/watchers.ts'
 import { workflows } from './cases/workflows.ts'
-import { gigabytes, replacement } from './data/gigabytes.ts'
+import { gigabytes } from './data/gigabytes.ts'
 import { migration } from './data/migration.ts'
 import { restoring } from './data/restore.ts'
 import { rooms } from './data/rooms.ts'
@@ -51,7 +50,6 @@ export const allCases = (
   recovery,
   restore,
   registry,
-  strangers,
   start,
   idle,
   memory,
@@ -59,11 +57,6 @@ export const allCases = (
     'bench/large-state.ts',
   ]),
   largeCalls,
-  program(
-    'packets',
-    'processor time of one message over a stream: noise with its own ciphers, and with libsodium',
-    ['bench/packets.ts'],
-  ),
   peersCalls,
   peersDurable,
   peersRecovery,
@@ -72,7 +65,6 @@ export const allCases = (
   stack(stackOptions),
   migration(dayOptions.size),
   rooms,
-  replacement(storedBytes, dayOptions.hostFlags),
   gigabytes(dayOptions, storedBytes),
   restoring(storedBytes),
 ]

@@ -1,18 +1,9 @@
-// Repeats trials on a real mesh on this machine, and prints numbers. The tests run each of them once.
+// Runs long trials on a real mesh on this machine, and prints numbers.
 //
-//   node bench/trials.ts head-and-host --times 20     kill the head and the host of an actor at the same moment
 //   node bench/trials.ts many-peers --peers 50        all see all, one head; then a tenth of them are killed under load
-//   node bench/trials.ts replacement --megabytes 500  three identical peers are all replaced twice, by kill -9 at /readyz
-//   node bench/trials.ts founding --times 20          identical peers start at once, some times during a cut: one mesh
-//   node bench/trials.ts whole-mesh                   kill every peer and start them again; then with one disk wiped
 //   node bench/trials.ts damaged-files --only hard-state   damage each kind of file of one replica, while another is behind
-//   node bench/trials.ts idle --minutes 10            memory, processor time and messages of a mesh at rest
-//   node bench/trials.ts chaos --times 100 --minutes 2 --parallel 3 --clients 2 --pace 100 --first 1
-//                                                     `mesh chaos` over many seeds, with totals
 //   node bench/trials.ts scenarios --only 'bridge|deaf' --times 20 --clients 2 --pace 100
 //                                                     half-broken networks, one at a time (Linux)
-//   node bench/trials.ts overload --only counters --seconds 600
-//                                                     twice the load that the mesh can serve; kinds: see overload-peer.ts
 //   node bench/trials.ts rude-user --only 'unread|watches'
 //                                                     the tracker is attacked while 200 use it; see rude-user-attacks.ts
 //   node bench/trials.ts crowd --actors 1000000 --minutes 60 --only table
@@ -22,52 +13,33 @@
 //   node bench/trials.ts uptime --minutes 60          the same without restarts: does a process leak?
 //   node bench/trials.ts crowd --minutes 60 --memory 512 --only deploy
 //                                                     a rolling restart of hosts that have a budget, in MiB
-//   node bench/trials.ts tracker --seconds 10         the Next.js example behind nginx: a roll-out, a kill and a rollback
-//   node bench/trials.ts pm2 --times 10               the same app under pm2, on one data directory: reloads, a kill and scripts
+//   node bench/trials.ts pm2 --times 10               the tracker under pm2, on one data directory: reloads, a kill and scripts
 //
 // With --json, stdout gets only the numbers, as JSON. Exits with 1 if a trial broke a promise.
 
 import { parseArgs } from 'node:util'
-import { chaosSeeds } from './trials/chaos-seeds.ts'
 import { crowd } from './trials/crowd.ts'
 import { damagedFiles } from './trials/damaged-files.ts'
-import { founding } from './trials/founding.ts'
-import { headAndHost } from './trials/head-and-host.ts'
-import { idle } from './trials/idle.ts'
 import { manyPeers } from './trials/many-peers.ts'
-import { overload } from './trials/overload.ts'
 import { pm2 } from './trials/pm2.ts'
-import { replacement } from './trials/replacement.ts'
 import { rudeUser } from './trials/rude-user.ts'
 import { scenarios } from './trials/scenarios.ts'
 import { soak, uptime } from './trials/soak.ts'
-import { tracker } from './trials/tracker.ts'
 import type { Outcome, Trial } from './trials/trial.ts'
-import { wholeMesh } from './trials/whole-mesh.ts'
 
 /** A trial, with its own defaults. */
-interface Entry
-  extends Pick<Trial, 'peers'>,
-    Partial<Pick<Trial, 'times' | 'minutes' | 'seconds' | 'actors'>> {
+interface Entry extends Pick<Trial, 'peers'>, Partial<Pick<Trial, 'times' | 'minutes' | 'actors'>> {
   readonly run: (trial: Trial) => Promise<Outcome>
 }
 
 const TRIALS: Readonly<Record<string, Entry>> = {
-  'head-and-host': { peers: 5, run: headAndHost },
   'many-peers': { peers: 20, run: manyPeers },
-  replacement: { peers: 3, run: replacement },
-  founding: { peers: 3, run: founding },
-  'whole-mesh': { peers: 5, run: wholeMesh },
   'damaged-files': { peers: 3, run: damagedFiles },
-  idle: { peers: 5, run: idle },
-  chaos: { peers: 5, run: chaosSeeds },
   crowd: { peers: 3, run: crowd },
-  overload: { peers: 3, run: overload },
-  pm2: { peers: 1, times: 10, seconds: 3, run: pm2 },
+  pm2: { peers: 1, times: 10, run: pm2 },
   'rude-user': { peers: 3, minutes: 1, actors: 200, run: rudeUser },
   scenarios: { peers: 5, run: scenarios },
   soak: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: soak },
-  tracker: { peers: 3, seconds: 10, run: tracker },
   uptime: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: uptime },
 }
 
@@ -78,10 +50,9 @@ async function main(): Promise<void> {
       times: { type: 'string' },
       peers: { type: 'string' },
       minutes: { type: 'string' },
-      seconds: { type: 'string' },
+      seconds: { type: 'string', default: '3' },
       actors: { type: 'string' },
       rate: { type: 'string', default: '300' },
-      megabytes: { type: 'string', default: '500' },
       memory: { type: 'string' },
       first: { type: 'string', default: '1' },
       parallel: { type: 'string', default: '1' },
@@ -96,7 +67,7 @@ async function main(): Promise<void> {
   const trial = TRIALS[name]
   if (trial === undefined || values.help) {
     process.stderr.write(
-      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--seconds n] [--actors n] [--rate n] [--megabytes n] [--memory MiB] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
+      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--seconds n] [--actors n] [--rate n] [--memory MiB] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
     )
     process.exitCode = values.help ? 0 : 2
     return
@@ -108,10 +79,9 @@ async function main(): Promise<void> {
       times: Number(values.times ?? trial.times ?? 20),
       peers: Number(values.peers ?? trial.peers),
       minutes: Number(values.minutes ?? trial.minutes ?? 10),
-      seconds: Number(values.seconds ?? trial.seconds ?? 600),
+      seconds: Number(values.seconds),
       actors: Number(values.actors ?? trial.actors ?? 1_000_000),
       rate: Number(values.rate),
-      megabytes: Number(values.megabytes),
       memoryMb: values.memory === undefined ? undefined : Number(values.memory),
       first: Number(values.first),
       parallel: Number(values.parallel),

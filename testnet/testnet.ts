@@ -119,7 +119,7 @@ export async function createTestnet(size: number, options: TestnetOptions = {}):
   }
 }
 
-export async function linksFor(size: number, { links }: TestnetOptions): Promise<TestnetLinks | undefined> {
+async function linksFor(size: number, { links }: TestnetOptions): Promise<TestnetLinks | undefined> {
   if (typeof links !== 'string') return links ? ProxiedLinks.open(size) : undefined
   const found = packetsHere()
   if ('missing' in found) throw new Error(`no packets can be lost here: ${found.missing}`)

@@ -110,22 +110,6 @@ export const gigabytes = (plan: DayPlan, bytes: number): Case => ({
   },
 })
 
-/** Only the replacement, because the rest of `gigabytes` takes far longer. */
-export const replacement = (bytes: number, hostFlags: readonly string[]): Case => ({
-  name: 'replacement',
-  about: 'a new machine fetches much data that sleeps, beside pg_basebackup',
-  async run(bench) {
-    const postgresSeconds = await baseBackupSeconds(bench, bytes)
-    const mesh = await meshSystem(bench, hostFlags, HOST)
-    await each(Math.round(bytes / DOCUMENT_BYTES), IN_FLIGHT, (n) =>
-      mesh.node.call(...addressOf(n), 'write', []),
-    )
-    // After a deployment the actors sleep, as most of them do in a mesh of this size.
-    for (const n of SERVERS) await mesh.servers.stop(n).then(() => mesh.servers.start(n))
-    return (await replaceMachine(mesh, bytes, postgresSeconds)).rows
-  },
-})
-
 /** From the kill of the old process until the new one has all its copies, beside a light load. */
 async function replaceMachine(mesh: MeshSystem, bytes: number, postgresSeconds: number) {
   const senders = mesh.processes().slice(0, 2)

@@ -4,16 +4,14 @@ import { LIBP2P, startLibp2p } from '../floors/start.ts'
 import type { Case, NoteRow, Row } from '../harness/case.ts'
 import { compare, type Subject } from '../harness/compare.ts'
 import { named, startMesh } from '../mesh/mesh.ts'
-import { COMEDY_HOW, startComedy } from './comedy.ts'
 import { ERLANG_HOW, startErlang } from './erlang.ts'
 import { skipped } from './foreign.ts'
 import { RAY_HOW, startRay } from './ray.ts'
 
 const BYTES = 64
-/** The number of actors in systems that run each of them in its own process. */
+/** The number of actors in Ray, which runs each of them in its own process. */
 const OWN_PROCESSES = 4
 const ERLANG = 'Erlang gen_server:call'
-const COMEDY = 'comedy remote actor'
 const RAY_SYNC = 'Ray actor call'
 const RAY_ASYNC = 'Ray async actor calls'
 
@@ -25,11 +23,10 @@ const SHAPES = [
 
 export const peersCalls: Case = {
   name: 'peers-calls',
-  about: 'remote calls beside Erlang, Ray and comedy',
+  about: 'remote calls beside Erlang and Ray',
   async run(bench) {
     const erlang = await startErlang(bench)
     const ray = await startRay(bench)
-    const comedy = await startComedy(bench)
     const libp2p = await startLibp2p(bench)
     const mesh = await startMesh(bench, 1)
     const names = named('echo', 1000)
@@ -38,7 +35,6 @@ export const peersCalls: Case = {
     const rows: Row[] = [
       erlang ? note(erlang.version) : skipped('Erlang/OTP', ERLANG_HOW),
       ray ? note(ray.version) : skipped('Ray', RAY_HOW),
-      comedy ? note(comedy.version) : skipped('comedy', COMEDY_HOW),
     ]
     for (const { inFlight, actors } of SHAPES) {
       const plan = { inFlight, bytes: BYTES, forMs: bench.forMs }
@@ -48,9 +44,6 @@ export const peersCalls: Case = {
         ...(ray && inFlight === 1 ? [{ name: RAY_SYNC, measure: () => ray.sync(plan) }] : []),
         ...(ray && inFlight > 1
           ? [{ name: RAY_ASYNC, measure: () => ray.async(plan, Math.min(actors, OWN_PROCESSES)) }]
-          : []),
-        ...(comedy
-          ? [{ name: COMEDY, measure: () => comedy.calls(plan, Math.min(actors, OWN_PROCESSES)) }]
           : []),
       ]
       rows.push(
@@ -75,10 +68,10 @@ export const peersCalls: Case = {
         )),
       )
     }
-    if (ray || comedy)
+    if (ray)
       rows.push(
         note(
-          `Ray and comedy run each actor in a process of its own: ${OWN_PROCESSES} actors where the others have 1000.`,
+          `Ray runs each actor in a process of its own: ${OWN_PROCESSES} actors where the others have 1000.`,
         ),
       )
     return rows

@@ -1,6 +1,6 @@
 // The jobs of a process in the crowd trial: a peer with one actor for each of many users, and the loops that call them.
 
-import { Actor, createNode, type MeshNode, type NodeOptions, restoreBackup } from '../../node/index.ts'
+import { Actor, createNode, type MeshNode, type NodeOptions } from '../../node/index.ts'
 import { drive, each } from '../harness/drive.ts'
 import { sleep } from './trial.ts'
 
@@ -32,7 +32,6 @@ class User extends Actor {
 
 let node: MeshNode
 let losses = 0
-let starts = 0
 /** What each of the actors that stay awake has answered last. */
 const sums = new Array<number>(AWAKE).fill(0)
 let wrong = 0
@@ -45,7 +44,6 @@ export async function start(options: Omit<NodeOptions, 'actors'>): Promise<void>
   node = await createNode({ keep: true, ...options, actors: { User } })
   node.on('peer:lost', () => losses++)
   node.on('fenced', () => losses++)
-  node.on('actor:activated', () => starts++)
 }
 
 export const peerId = (): string => node.peerId
@@ -60,7 +58,7 @@ export const peakMb = (): number => process.resourceUsage().maxRSS / 1024
 export function sample() {
   const { isHead, actorsTotal, memory } = node.status()
   const { user: own, system } = process.cpuUsage()
-  return { rssMb: memory.rss / 2 ** 20, cpuUs: own + system, isHead, actorsTotal, losses, starts, wrong }
+  return { rssMb: memory.rss / 2 ** 20, cpuUs: own + system, isHead, actorsTotal, losses, wrong }
 }
 
 /** Resolves when the registry and all actors have three copies, and three hosts share the actors. */
@@ -129,25 +127,12 @@ export const create = (users: Users) => forEach(users, async (n) => (await user(
 
 export const check = (users: Users) => forEach(users, async (n) => (await user(n).seen()).sum === n + 1)
 
-/** The alarms are spread evenly over `overMs`. */
-export const remind = ({ at, overMs, ...users }: Users & { at: number; overMs: number }) =>
+export const remind = ({ at, ...users }: Users & { at: number }) =>
   forEach(users, (n) =>
     user(n)
-      .remind(at + (overMs * n) / (users.count * (users.step ?? 1)))
+      .remind(at)
       .then(() => true),
   )
-
-/** Each must have rung once, and before this check woke it. Resolves with the time of the last ring. */
-export async function checkRung(users: Users): Promise<number> {
-  const since = Date.now()
-  let last = 0
-  await forEach(users, async (n) => {
-    const { rungAt } = await user(n).seen()
-    last = Math.max(last, ...rungAt)
-    return rungAt.length === 1 && rungAt[0]! < since
-  })
-  return last
-}
 
 /** Each beginning of a user's number is the number of a user, too, who must come first. */
 export const search = (users: number) =>
@@ -156,17 +141,3 @@ export const search = (users: number) =>
     const { actors } = await node.actors({ type: User, prefix })
     if (actors[0]?.name !== prefix || actors.some(({ name }) => !name.startsWith(prefix))) wrong++
   })
-
-export async function countListed(): Promise<number> {
-  let count = 0
-  for (let after: string | undefined; ; ) {
-    const page = await node.actors({ type: User, after, limit: 1000 })
-    count += page.actors.length
-    after = page.next
-    if (after === undefined) return count
-  }
-}
-
-export const backup = (file: string) => node.backup(file)
-
-export const restore = ({ file, dataDir }: { file: string; dataDir: string }) => restoreBackup(file, dataDir)

@@ -4,8 +4,6 @@
 //   search    names are looked for by their beginning, as the dashboard does while somebody types
 //   deploy    a rolling restart under calls: each hand-over must finish, and no host may ever exceed --memory by a quarter
 //   replace   a host is killed under load and replaced by an empty one; then every actor is read
-//   alarms    a tenth of the actors sleep with an alarm, and a host is killed while these ring
-//   backup    a backup is restored; its actors are listed, and every hundredth is read
 //
 // The mesh grows in any case, as fast as one caller can make names, up to --actors or for --minutes.
 
@@ -23,8 +21,6 @@ type Metrics = Record<string, number>
 
 const STEP = 100_000
 const SINGLE_CALLS = 300
-/** Alarms that are due in a second. */
-const RINGS = 2000
 /** How far a host may exceed its budget. */
 const TOLERANCE = 1.25
 const YEAR_MS = 365 * 24 * 3600_000
@@ -105,8 +101,7 @@ class Crowd {
       'calls a second': perSecond,
       'ms a call': (await caller.run('driveAwake', { inFlight: 1, forMs: 2000 })).p50Ms,
       ...(this.#users > 0 && {
-        'ms a sleeper': (await caller.run('remind', { ...sleepers, at: Date.now() + YEAR_MS, overMs: 0 }))
-          .p50Ms,
+        'ms a sleeper': (await caller.run('remind', { ...sleepers, at: Date.now() + YEAR_MS })).p50Ms,
       }),
       'ms a new actor': (await this.#create(SINGLE_CALLS, 1)).p50Ms,
       's after a host': await this.#lose(await this.#hostThat(false)),
@@ -159,42 +154,9 @@ class Crowd {
     return { copiesS, read: this.#users + AWAKE, readPerSecond: round(perSecond) }
   }
 
-  async alarms(): Promise<Metrics> {
-    const users = { from: 0, count: Math.floor((this.#users + AWAKE) / 10) }
-    const overMs = (1000 * users.count) / RINGS
-    const at = Date.now() + overMs + 2 * IDLE_MS
-    await this.#caller.run('remind', { ...users, at, overMs })
-    const asleepS = round((at - Date.now() - IDLE_MS) / 1000)
-    await sleep(at + overMs / 3 - Date.now())
-    const name = await this.#hostThat(false)
-    await this.#kill(name)
-    await sleep(at + overMs - Date.now())
-    const starts = async (): Promise<string> => (await this.#samples()).map((each) => each.starts).join()
-    for (let before = ''; before !== (await starts()); await sleep(5000)) before = await starts()
-    const last = await this.#caller.run('checkRung', users)
-    await this.#start(name)
-    await this.#caller.run('settled')
-    return { alarms: users.count, asleepS, lastLateS: round((last - at - overMs) / 1000) }
-  }
-
   async search(): Promise<Metrics> {
     const { p50Ms, p99Ms } = await this.#caller.run('search', this.#users)
     return { p50Ms: round(p50Ms), p99Ms: round(p99Ms) }
-  }
-
-  async backup(): Promise<Metrics> {
-    const [file, dataDir] = [join(this.#directory, 'backup'), join(this.#directory, 'restored')]
-    const peer = await this.#process()
-    const backupS = await seconds(() => [...this.#hosts.values()][0]!.run('backup', file))
-    const restoreS = await seconds(async () => {
-      await peer.run('restore', { file, dataDir })
-      await peer.run('start', { dataDir })
-      await peer.run('check', { from: 0, count: 1 })
-    })
-    await peer.run('check', { from: 0, count: Math.floor(this.#users / 100), step: 100 })
-    const listed = await peer.run('countListed')
-    const wrong = (await peer.run('sample')).wrong + Math.abs(this.#users + AWAKE - listed)
-    return { backupS, restoreS, listed, wrong }
   }
 
   async end(): Promise<Metrics> {
@@ -288,10 +250,7 @@ export async function crowd(trial: Trial): Promise<Outcome> {
     return [metric, `${base.toFixed(1)} → ${many.toFixed(1)}: ${(many / base).toFixed(2)} ×`]
   })
   const parts: Record<string, Metrics> = {}
-  for (const part of [
-    ...(['search', 'deploy', 'replace', 'alarms', 'backup'] as const).filter(isWanted),
-    'end' as const,
-  ]) {
+  for (const part of [...(['search', 'deploy', 'replace'] as const).filter(isWanted), 'end' as const]) {
     parts[part] = await mesh[part]()
     trial.say(`${part}: ${JSON.stringify(parts[part])}`)
   }

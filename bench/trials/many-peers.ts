@@ -4,8 +4,8 @@
 import { crowding } from '../../testnet/crowding.ts'
 import { Testnet } from '../../testnet/testnet.ts'
 import { answering, isSettled, type PeerView } from '../../testnet/view.ts'
-import { freeAddresses, LedgerLoad, untilReady } from './operated.ts'
-import { addToAll, type Outcome, round, running, sleep, spread, type Trial } from './trial.ts'
+import { addToAll, freeAddresses, LedgerLoad, running, untilReady } from './operated.ts'
+import { type Outcome, round, sleep, spread, type Trial } from './trial.ts'
 
 export async function manyPeers({ peers, say, teardown }: Trial): Promise<Outcome> {
   const metrics = await freeAddresses(peers)

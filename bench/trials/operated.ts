@@ -4,9 +4,20 @@ import { ReservedPorts } from '../../node/peer/platform/reserved-ports.ts'
 import { Tally } from '../../testnet/demo/tally.ts'
 import type { LoadReport } from '../../testnet/ipc.ts'
 import type { Testnet } from '../../testnet/testnet.ts'
-import { type Outcome, round, running, sleep } from './trial.ts'
+import { type Outcome, round, sleep } from './trial.ts'
 
 const PATIENCE_MS = 600_000
+
+export const running = (net: Testnet): readonly number[] =>
+  net.peers.filter((peer) => peer.state.kind === 'running').map((peer) => peer.number)
+
+/** Adds one token to every ledger. The running peers take turns as callers. */
+export async function addToAll(net: Testnet, token: string, names: readonly string[]): Promise<void> {
+  const through = running(net)
+  await Promise.all(
+    names.map((name, i) => net.call(through[i % through.length] as number, 'Ledger', name, 'add', [token])),
+  )
+}
 
 /** They stay reserved until the trial's process ends. */
 export async function freeAddresses(count: number): Promise<readonly string[]> {

@@ -6,7 +6,7 @@
 // pass Next.js, so they show how much of a wait is the hand-over.
 
 import { execFile } from 'node:child_process'
-import { cpSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -101,8 +101,6 @@ async function startSite({ folder, ends }: Stage) {
   mkdirSync(tools)
   writeFileSync(join(tools, 'package.json'), '{}')
   await npm(tools, ['install', '--prefer-offline', '--no-audit', '--no-fund', PM2])
-  for (const build of ['first', 'second'])
-    cpSync(join(folder, 'static'), join(folder, build, '.next/static'), { recursive: true })
   writeFileSync(join(project, 'script.ts'), SCRIPT)
   const config = join(folder, 'ecosystem.config.cjs')
   writeFileSync(config, ecosystem(folder, port!))

@@ -1,4 +1,4 @@
-// Two releases of the tracker and its users, for the trials that deploy it.
+// Two releases of the tracker and its users, for the trial pm2.
 //
 // Each user has a team, does one thing after the other in it, and writes that into a ledger when it is acknowledged. So the
 // ledger says exactly what all lists must show. The comments come from the next user, who is a member, too.
@@ -56,7 +56,7 @@ interface Phase {
 }
 
 export interface Stage {
-  /** It has the project in `tracker`, the releases in `first` and `second`, and the scripts of both in `static`. */
+  /** It has the project in `tracker`, and the releases in `first` and `second`. */
   readonly folder: string
   readonly browser: Browser
   /** They run at the end, the last one first. */
@@ -105,9 +105,10 @@ async function buildReleases(folder: string): Promise<void> {
   )
   edit(join(project, 'app/teams/[team]/page.tsx'), 'What needs doing?', 'What is next?')
   await buildTracker(project, join(folder, 'second'))
-  // A page of one release may ask an instance of the other for its scripts. So those of both are served.
-  for (const release of ['first', 'second'])
-    cpSync(join(folder, release, '.next/static'), join(folder, 'static'), { recursive: true })
+  // A page of one release may ask a worker of the other for its scripts. So each release has those of both.
+  const scriptsOf = (release: string): string => join(folder, release, '.next/static')
+  cpSync(scriptsOf('first'), scriptsOf('second'), { recursive: true })
+  cpSync(scriptsOf('second'), scriptsOf('first'), { recursive: true })
 }
 
 export async function until(what: string, isSo: () => Promise<boolean> | boolean): Promise<void> {
@@ -136,7 +137,6 @@ export class Load {
   readonly #received = new Map<unknown, string>()
   readonly #turns = new Map<User, Promise<unknown>>()
   #page!: Page
-  #streamsFrom: string | undefined
   #isStopped = false
 
   constructor(url: string, trial: Trial) {
@@ -180,10 +180,6 @@ export class Load {
       await this.#call(mate, `Person/${mate.id}/join`, user.team, invitation)
     }
     this.#page.on('load', () => this.wrong.push('the page was reloaded'))
-    this.#page.on('response', (response) => {
-      const headers = response.headers()
-      if (headers['content-type']?.includes('event-stream')) this.#streamsFrom = headers['x-instance']
-    })
     this.#page.on('pageerror', (error) => this.wrong.push(`the page threw ${error}`))
     this.running = Promise.all(
       this.users.map(async (user) => {
@@ -193,11 +189,6 @@ export class Load {
         }
       }),
     )
-  }
-
-  instanceOfBrowser(): number {
-    if (this.#streamsFrom === undefined) throw new Error('the browser has opened no event stream')
-    return Number(this.#streamsFrom)
   }
 
   /** Requests count for this phase from its event until the calm after it is over. */

@@ -80,10 +80,6 @@ export class Relay extends Actor<{ sum: number; calls: number }> {
     await counter.increment(by)
     return await counter.increment(by)
   }
-  async forwardThenFail(name: string, by: number): Promise<never> {
-    await this.context.actor(Counter, name).increment(by)
-    throw new Error('after the nested call')
-  }
   async loop(name: string): Promise<number> {
     return await this.context.actor(Relay, name).back(this.context.name)
   }
