@@ -130,25 +130,42 @@ test('a command loads libp2p and hypercore only when it runs a peer', async () =
   expect(packages).toEqual(expect.arrayContaining(['hypercore', 'libp2p']))
 })
 
-test('it declares the packages that it imports, and no others, each with an exact version', () => {
+test('it declares the packages that it imports, and no others', () => {
   const imported = readdirSync(installed, { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.js'))
     .flatMap((file) => [...readFileSync(join(installed, file), 'utf8').matchAll(IMPORTED_PACKAGE)])
     .map(([, name]) => name!)
-  const { dependencies = {} } = manifestOf(installed)
-  // Five are peer dependencies. Of two others we use only types; libp2p's also decides the version that its parts share.
+  const { dependencies, peerDependencies } = manifestOf(installed)
+  // Of two we use only types; libp2p's also decides the version that its parts share.
   // hypercore-storage is listed only to pin it.
   expect(new Set([...imported, '@libp2p/interface', '@standard-schema/spec', 'hypercore-storage'])).toEqual(
-    new Set([
-      ...Object.keys(dependencies),
-      '@better-auth/core',
-      '@langchain/langgraph-checkpoint',
-      '@opentelemetry/api',
-      'react',
-      'vite',
-    ]),
+    new Set(Object.keys({ ...dependencies, ...peerDependencies })),
   )
-  expect(Object.values(dependencies).filter((version) => !/^\d+\.\d+\.\d+$/.test(version))).toEqual([])
+})
+
+test('each dependency has a range, unless the documents say which of its internals we rely on', () => {
+  const document = readFileSync(join(ROOT, 'docs/reference/compatibility.md'), 'utf8')
+  const rows = document.split('| pinned |')[1]!.split('\n\n')[0]!
+  const explained = rows.split('\n').flatMap((row) => row.split('|')[1]?.match(/(?<=`)[@\w/-]+(?=`)/g) ?? [])
+  const pinned = Object.entries(manifestOf(installed).dependencies!).filter(([, range]) => range[0] !== '^')
+  expect(pinned.map(([name]) => name).sort()).toEqual(explained.sort())
+})
+
+test('without the AWS SDK, a bucket is refused with the command to install it, before anything is written', async () => {
+  const printed = await printedBy(`import { createNode, verifyArchive } from 'actor-mesh'
+    const tries = [createNode({ dataDir: 'no-sdk', archive: 's3://bucket/shop' }), verifyArchive('s3://bucket/shop')]
+    console.log(JSON.stringify(await Promise.all(tries.map((each) => each.catch(({ code, message }) => ({ code, message }))))))`)
+  const refusal = { code: 'BAD_INPUT', message: expect.stringContaining('npm install @aws-sdk/client-s3') }
+  expect(printed).toEqual([refusal, refusal])
+  expect(existsSync(join(app, 'no-sdk'))).toBe(false)
+})
+
+test('without the tracer, a standalone build of Next.js fails with the command to install it', async () => {
+  const printed = await printedBy(`import { withMesh } from 'actor-mesh/next'
+    const build = (config) => withMesh(config, 'actors.js').compiler.runAfterProductionCompile({ distDir: '.next' })
+    await build({})
+    console.log(JSON.stringify(await build({ output: 'standalone' }).catch((error) => error.message)))`)
+  expect(printed).toContain('npm install @vercel/nft')
 })
 
 test.each([

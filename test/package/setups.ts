@@ -111,12 +111,14 @@ const withNext = (name: string, build: string | undefined, app: string): Setup =
 })
 
 /** The output is moved, so that it finds nothing of the project. */
-const standalone = (name: string, flags: string): Setup =>
-  withNext(
+const standalone = (name: string, flags: string): Setup => ({
+  ...withNext(
     name,
     `OUTPUT=standalone next build ${flags} && mv .next/standalone ../image`,
     `env MESH_DATA_DIR=$PWD/../data HOSTNAME=127.0.0.1 PORT=${FREE_PORT} node ../image/server.js`,
-  )
+  ),
+  tools: [...NEXT, '@vercel/nft@1.11.23'],
+})
 
 const served = (name: string, tools: readonly string[], files: Setup['files']): Setup => ({
   name,

@@ -18,6 +18,7 @@ import { keysInUse } from '../../../mesh/registry/keys.ts'
 import { stampAt, timeOf } from '../../../mesh/registry/stamps.ts'
 import type { ArchiveAddress, ArchiveGap, ArchiveReach } from '../../api/archive.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
+import { checkInstalled, S3_CLIENT } from '../../api/optional-packages.ts'
 import { lengthOf, type Moment, MomentGone, momentAt, type Past } from './moment.ts'
 
 /** The range of a Date. */
@@ -63,10 +64,12 @@ export async function openSource(source: string | ArchiveAddress): Promise<Objec
   )
 }
 
-/** The address in its normal form. Throws BadInputError. */
+/** The address in its normal form. Throws BadInputError, also for a bucket if the AWS SDK is not installed. */
 export function checkedAddress(address: ArchiveAddress): string {
   try {
-    return checkAddress(address)
+    const url = checkAddress(address)
+    if (url.startsWith('s3://')) checkInstalled(S3_CLIENT, 'an archive in a bucket')
+    return url
   } catch (cause) {
     throw new BadInputError(reasonOf(cause))
   }

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { isFile, isInside } from '../../actors/loader/paths.ts'
 import { Project } from '../../actors/loader/project.ts'
 import { BadInputError } from '../../api/errors.ts'
+import { checkInstalled, FILE_TRACER } from '../../api/optional-packages.ts'
 import { PACKAGE_ROOT } from '../../entries.ts'
 import { checkPublicFolder } from '../../web/http/private-files.ts'
 import { dataDirIn } from '../environment.ts'
@@ -115,6 +116,7 @@ export function withMesh<const Config extends object>(
         const sources = new Project(paths.app, aliasesOf(settings))
         checkImports(sources, paths.app)
         if (given.output !== 'standalone') return
+        checkInstalled(FILE_TRACER, "a build with output: 'standalone'")
         const complete = await prepareStandalone(sources, paths)
         // Next.js has no hook after it has written that folder.
         process.once('exit', (code) => code === 0 && complete())

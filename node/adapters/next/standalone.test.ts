@@ -23,9 +23,11 @@ test('the output has what the app loads and nothing private, and runs elsewhere'
     'shared/texts/hello.txt': 'hello',
     'node_modules/used/index.js': "exports.mark = '!'",
     'web/lib/login.ts': "import 'actor-mesh/better-auth'",
-    'node_modules/actor-mesh/package.json': '{ "exports": { "./better-auth": "./adapter.js" } }',
+    'node_modules/actor-mesh/package.json':
+      '{ "name": "actor-mesh", "files": [], "exports": { "./better-auth": "./adapter.js" } }',
     'node_modules/actor-mesh/adapter.js': "import 'optional-peer'",
     'node_modules/optional-peer/index.js': '',
+    'node_modules/@aws-sdk/client-s3/package.json': '{}',
   }
   const others = [
     ...['.env.local', 'pay.key', 'named', 'db/identity.key', 'db/store/1.log'].map(

@@ -10,6 +10,7 @@ import { createPathsMatcher, type TsConfigResult } from 'get-tsconfig'
 import { foldersAbove, isFile, isInside } from '../../actors/loader/paths.ts'
 import type { Project } from '../../actors/loader/project.ts'
 import { BadInputError } from '../../api/errors.ts'
+import { S3_CLIENT } from '../../api/optional-packages.ts'
 import { entryUrl, PACKAGE_ROOT } from '../../entries.ts'
 import { isPrivateFile } from '../../web/http/private-files.ts'
 import { SECRET_VARIABLES } from '../environment.ts'
@@ -26,7 +27,6 @@ interface Manifest {
 const SETTINGS = ['.env', '.env.production']
 /** What `getMesh` loads of Next.js. */
 const OF_NEXT = ['next/cache', 'next/server']
-const ONLY_FOR_BUILDS = '@vercel/nft'
 /** A data directory has hundreds of files. */
 const MOST_SHOWN = 10
 const NO_CODE = /^(node_modules$|\.)|\.(map|[cm]?ts)$|^(?!licen[cs]e).*\.md$/i
@@ -135,18 +135,21 @@ function* packageFiles(name: string, importer: string, seen = new Set<string>())
   const found = foldersAbove(importer)
     .map((folder) => join(folder, 'node_modules', name))
     .find((folder) => isFile(join(folder, 'package.json')))
-  if (found === undefined || name === ONLY_FOR_BUILDS) return
+  if (found === undefined) return
   const folder = fs.realpathSync(found)
   if (folder !== found) yield found
   if (seen.has(folder)) return
   seen.add(folder)
   const file = join(folder, 'package.json')
   const manifest: Manifest = JSON.parse(fs.readFileSync(file, 'utf8'))
+  const isMesh = manifest.name === 'actor-mesh'
   // A linked clone has much more than the package.
-  const parts = manifest.name === 'actor-mesh' ? ['package.json', ...manifest.files!] : ['.']
+  const parts = isMesh ? ['package.json', ...manifest.files!] : ['.']
   for (const part of parts) yield* filesIn(join(folder, part), isUnused)
   for (const each of Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }))
     yield* packageFiles(each, file, seen)
+  // The build cannot know whether the server will get a bucket in MESH_ARCHIVE.
+  if (isMesh) yield* packageFiles(S3_CLIENT, file, seen)
 }
 
 function isUnused(path: string): boolean {
