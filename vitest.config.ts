@@ -32,7 +32,6 @@ const LONG_SIDE_BY_SIDE = [
   'testnet/in-process/{finishing,many-workflows,reruns,transaction-crashes}.test.ts',
   'test/better-auth/{adapter,crashes,suites}.test.ts',
   'test/fuzz/*.test.ts',
-  'test/releases/written.test.ts',
   'test/{package,snippets}.test.ts',
 ]
 

@@ -2,7 +2,7 @@
 // It publishes nothing.
 
 import { execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 
@@ -35,17 +35,10 @@ step('git', 'clone', '--quiet', ROOT, '.')
 step('bash', '.ci/run')
 step('npm', 'run', 'test:package')
 step('git', 'checkout', '--quiet', '.') // That has written its table into a document.
-const fixtures = `test/releases/written/${version}`
-const isNew = !existsSync(join(clone, fixtures))
-if (isNew) {
-  step(process.execPath, 'test/releases/write.ts')
-  step('npx', 'vitest', 'run', 'test/releases/written.test.ts')
-  cpSync(join(clone, fixtures), join(ROOT, fixtures), { recursive: true })
-}
 step('npm', 'pack', '--loglevel=error', '--pack-destination', ROOT)
 
 process.stdout.write(`
-${version} is ready. ${isNew ? `Commit ${fixtures}. ` : ''}To publish it:
+${version} is ready. To publish it:
   git tag v${version} ${commit} && git push origin v${version}
   npm publish ./${name}-${version}.tgz
 `)

@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { defaultMeshSettings } from '../mesh/settings.ts'
 import type { NodeStatus } from '../node/api/node.ts'
+import { refuseOtherFormat } from '../node/driver/other-format.ts'
 import type { ControlClient } from '../node/ops/control/client.ts'
 import type { ControlError } from '../node/ops/control/wire.ts'
 import { inSentences, relaysInSentences } from '../node/ops/observe/link-sentences.ts'
@@ -83,6 +84,11 @@ async function checkAddon(): Promise<Check> {
 }
 
 async function checkDataDir(dataDir: string): Promise<readonly Check[]> {
+  try {
+    await refuseOtherFormat(dataDir)
+  } catch (error) {
+    return [{ name: 'data directory', state: 'problem', text: (error as Error).message }]
+  }
   let parent = dataDir
   while (!existsSync(parent)) parent = dirname(parent)
   let probe: string
@@ -160,6 +166,7 @@ async function checkLinks(peer: ControlClient): Promise<readonly Check[]> {
     status = await peer.send('GET /v1/status')
   } catch (error) {
     const { code, message } = error as ControlError
+    if (code === 'DATA_DIR_OTHER_FORMAT') return [] // checkDataDir has said so.
     return [
       code === 'NOT_RUNNING'
         ? check(

@@ -9,7 +9,6 @@
 //   an operator has to set `moved`.
 
 import type { Capabilities } from './capabilities.ts'
-import { FEATURES } from './features.ts'
 import { type BootId, bootId, storeId } from './ids.ts'
 import type { ProbeResult } from './input.ts'
 import type { StoreHardState } from './log-types.ts'
@@ -106,7 +105,6 @@ export class Admission {
       labels,
       types,
       capabilities,
-      features: FEATURES,
       ...(resources && { resources }),
       ...keyIdsOf(described),
       canHost,

@@ -77,7 +77,6 @@ export const GRANTS = {
     stored: KEEPERS,
     purged: KEEPERS,
 
-    use: HOSTS,
     open: HOSTS,
     close: HOSTS,
     trim: HOSTS,

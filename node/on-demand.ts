@@ -16,7 +16,7 @@ export const loadPeerCode = () => importNative(() => import('./attach/process-no
  * admitted, and a returning peer at once (its mesh may still be starting). A joiner also waits up to two seconds for the
  * replicas that let the mesh survive a lost peer. A returning peer with classes that need dedicated shards waits up to five
  * seconds for the head to accept them; a later refusal closes the node. Rejects with DATA_DIR_IN_USE,
- * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, DATA_DIR_TOO_NEW, WRONG_SECRET, WRONG_KEY, PORT_IN_USE,
+ * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, DATA_DIR_OTHER_FORMAT, WRONG_SECRET, WRONG_KEY, PORT_IN_USE,
  * JOIN_FAILED, UNSUPPORTED_PLATFORM or BAD_INPUT. A founder rejects with DATA_DIR_EMPTY if its `archive` has a mesh, and with
  * MESH_UNAVAILABLE if it cannot read that. With `restore`, it rejects like {@link restoreBackup} instead of the former.
  */

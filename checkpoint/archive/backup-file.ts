@@ -7,13 +7,16 @@
 import { randomBytes } from 'node:crypto'
 import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { FORMAT, OtherFormat } from '../format.ts'
 import { decode, encode } from '../records/codec.ts'
 import { count, list, text, tryRead, tuple } from '../shapes.ts'
 import { openFile, renameWhenFree, syncDirectory } from '../store/files.ts'
 import type { ByteRange, ObjectStore, StoredObject } from './object-store.ts'
 import { HASH_BYTES, hashOf } from './parts.ts'
 
-export const BACKUP_MAGIC = Buffer.from('ACTOR-MESH BACKUP 3\n')
+/** A backup file of any format begins with it. */
+export const BACKUP_MARK = 'ACTOR-MESH BACKUP '
+const MAGIC = Buffer.from(`${BACKUP_MARK}${FORMAT}\n`)
 const END_BYTES = 4 + HASH_BYTES
 
 type Line = readonly [name: string, bytes: number]
@@ -28,7 +31,7 @@ export class BackupFile implements ObjectStore {
   readonly address: string
   readonly #handle: FileHandle
   readonly #places = new Map<string, ByteRange>()
-  #size = BACKUP_MAGIC.length
+  #size = MAGIC.length
 
   private constructor(address: string, handle: FileHandle) {
     this.address = address
@@ -45,7 +48,7 @@ export class BackupFile implements ObjectStore {
     const handle = await openFile(begun, 'wx+', 0o600)
     try {
       const backup = new BackupFile(name, handle)
-      await handle.writeFile(BACKUP_MAGIC)
+      await handle.writeFile(MAGIC)
       await fill(backup)
       const lines = encode([...backup.#places].map(([each, [, length]]): Line => [each, length]))
       const end = Buffer.concat([lines, Buffer.alloc(4), hashOf(lines)])
@@ -63,7 +66,7 @@ export class BackupFile implements ObjectStore {
     }
   }
 
-  /** For reading. Rejects with NoBackup, or with the error of the file system. */
+  /** For reading. Rejects with NoBackup, OtherFormat, or with the error of the file system. */
   static async open(file: string): Promise<BackupFile> {
     const backup = new BackupFile(file, await open(file, 'r'))
     try {
@@ -77,12 +80,14 @@ export class BackupFile implements ObjectStore {
 
   async #readTable(): Promise<void> {
     const { size } = await this.#handle.stat()
-    if (!(await this.#read(0, BACKUP_MAGIC.length)).equals(BACKUP_MAGIC))
-      throw new NoBackup('it is not a backup, or this release cannot read it')
+    const magic = (await this.#read(0, MAGIC.length)).toString('latin1')
+    const format = new RegExp(`^${BACKUP_MARK}(\\d)\n$`).exec(magic)?.[1]
+    if (format === undefined) throw new NoBackup('it is not a backup')
+    if (Number(format) !== FORMAT) throw new OtherFormat('backup', Number(format))
     const damaged = new NoBackup('it is damaged, or its end is missing')
     const end = await this.#read(size - END_BYTES, END_BYTES)
     const from = size - END_BYTES - end.readUInt32BE(0)
-    if (from < BACKUP_MAGIC.length) throw damaged
+    if (from < MAGIC.length) throw damaged
     const lines = await this.#read(from, end.readUInt32BE(0))
     if (!end.subarray(4).equals(hashOf(lines))) throw damaged
     for (const [name, length] of tryRead(() => table(decode(lines)), lines) ?? []) this.#add(name, length)

@@ -10,6 +10,7 @@
 import { createHash } from 'node:crypto'
 // Not by their names: a Node.js without zstd would fail here, before it is told that it is too old.
 import zlib from 'node:zlib'
+import { FORMAT, FORMAT_OF_0_4, OtherFormat } from '../format.ts'
 import { freeBuffer } from '../free-buffer.ts'
 import { decode, encode } from '../records/codec.ts'
 import type { Keyring } from '../records/keyring.ts'
@@ -59,6 +60,17 @@ export class BadObject extends Error {
     this.why = why
     this.neededKey = neededKey
     this.isPlain = isPlain
+  }
+}
+
+/** In a marker, it shows that the whole archive is of another release. Anywhere else, the object does not belong there. */
+export class ObjectOfOtherFormat extends BadObject {
+  readonly other: OtherFormat
+
+  constructor(object: string, format: number) {
+    super(object, 'is of another release of actor-mesh')
+    // 0.4 was the first release with archives, and has 1 or 2 in that place.
+    this.other = new OtherFormat('archive', Math.max(format, FORMAT_OF_0_4))
   }
 }
 
@@ -115,7 +127,7 @@ export class PartStore {
       free(content)
       return reader(decoded)
     }, packed)
-    if (value === undefined) throw this.bad(object, 'is damaged, or this release cannot read it')
+    if (value === undefined) throw this.bad(object, 'is damaged')
     return value
   }
 
@@ -125,7 +137,7 @@ export class PartStore {
       if (keys === undefined) return stored.subarray(1)
       throw new BadObject(this.path + object, 'was not made with an encryption key', { isPlain: true }) // [keys-require-tags]
     }
-    if (stored[0] !== ENCRYPTED) throw this.bad(object, 'is damaged, or this release cannot read it')
+    if (stored[0] !== ENCRYPTED) throw this.bad(object, 'is damaged')
     const id = keyIdIn(stored)
     const key = keys?.ciphers.find(({ keyId }) => keyId === id)
     if (key === undefined)
@@ -186,11 +198,11 @@ export class PartStore {
   }
 
   /**
-   * Writes an object to which nothing points, such as a manifest. It begins with its own hash, and a key binds it to its
-   * name. Resolves with that hash, or with undefined if the name is taken.
+   * Writes an object to which nothing points, such as a manifest. It begins with its own hash and the format, and a key
+   * binds it to its name. Resolves with that hash, or with undefined if the name is taken.
    */
   async putValue(object: string, value: unknown): Promise<Uint8Array | undefined> {
-    const stored = this.wrap(value, 0, this.path + object)
+    const stored = Buffer.concat([Uint8Array.of(FORMAT), this.wrap(value, 0, this.path + object)])
     const hash = hashOf(stored)
     return (await this.objects.put(this.path + object, Buffer.concat([hash, stored]))) ? hash : undefined
   }
@@ -199,9 +211,11 @@ export class PartStore {
   async getValue<Value>(object: string, reader: Reader<Value>) {
     const fetched = await this.objects.get(this.path + object)
     if (fetched === undefined) throw this.bad(object, 'is missing')
-    const stored = fetched.subarray(HASH_BYTES)
-    const hash = hashOf(stored)
+    const hash = hashOf(fetched.subarray(HASH_BYTES))
     if (Buffer.compare(hash, fetched.subarray(0, HASH_BYTES)) !== 0) throw this.bad(object, 'is damaged')
+    const format = fetched[HASH_BYTES] ?? 0
+    if (format !== FORMAT) throw new ObjectOfOtherFormat(this.path + object, format) // [other-format-stays-untouched]
+    const stored = fetched.subarray(HASH_BYTES + 1)
     const value = this.#unwrap(object, stored, reader, this.path + object)
     return { value, hash, keyId: stored[0] === ENCRYPTED ? keyIdIn(stored) : undefined }
   }

@@ -10,7 +10,7 @@
 import { count, list, object, text, tuple } from '../shapes.ts'
 import { manifestsIn } from './catalog.ts'
 import type { ObjectStore } from './object-store.ts'
-import { BadObject, PartStore, type PartStoreOptions } from './parts.ts'
+import { BadObject, ObjectOfOtherFormat, PartStore, type PartStoreOptions } from './parts.ts'
 
 /** It is not encrypted, so that a peer without the key sees whose archive it is. The manifests vouch for `meshId`. */
 interface Marker {
@@ -42,13 +42,14 @@ export class Timelines {
     this.#markers = new PartStore(objects, '', { ...options, keys: undefined })
   }
 
-  /** Oldest first. Rejects with BadObject. */
+  /** Oldest first. Rejects with BadObject, or with OtherFormat before anybody can begin a timeline among those of another release. */
   async all(): Promise<readonly Timeline[]> {
     const numbers = await this.numbers()
-    const read = async (number: number) => ({
-      ...(await this.#markers.getValue(markerOf(number), marker)).value,
-      number,
-    })
+    const read = (number: number) =>
+      this.#markers.getValue(markerOf(number), marker).then(
+        ({ value }) => ({ ...value, number }),
+        (error: unknown) => Promise.reject(error instanceof ObjectOfOtherFormat ? error.other : error),
+      )
     const next = Math.max(0, ...numbers) + 1
     // Otherwise the loss of a marker would hide its timeline.
     if ((await this.#newestOf({ number: next })) > 0) numbers.push(next)
@@ -72,7 +73,7 @@ export class Timelines {
       const { value } = await this.#markers.getValue(markerOf(timeline.number), marker)
       return idOf({ ...timeline, ...value }) === idOf(timeline) ? 'same' : 'other'
     } catch (error) {
-      if (error instanceof BadObject) return 'none'
+      if (error instanceof BadObject) return error instanceof ObjectOfOtherFormat ? 'other' : 'none'
       throw error
     }
   }

@@ -27,6 +27,7 @@ import {
   StoreFailedError,
 } from './errors.ts'
 import { syncDirectory, syncFile } from './files.ts'
+import { hardStateFilesIn } from './format.ts'
 
 export interface StoreDirectory {
   readonly path: string
@@ -43,7 +44,7 @@ export interface StoreDirectory {
 export async function prepareDirectory(path: string): Promise<StoreDirectory> {
   const directory = {
     path,
-    hardState: [join(path, 'hard-state'), join(path, 'hard-state.copy')],
+    hardState: hardStateFilesIn(path),
     logs: join(path, 'logs'),
     segments: join(path, 'segments'),
     ahead: join(path, 'write-ahead'),

@@ -8,11 +8,12 @@
 //   damaged. Going on would silently forget promises.
 // - [sync-before-replace] A new file replaces the old one only after it was synced. Otherwise a crash leaves neither.
 
-import { type FileHandle, readFile } from 'node:fs/promises'
+import type { FileHandle } from 'node:fs/promises'
 import type { HardStatePatch, StoreHardState } from '../mesh-types.ts'
 import { entriesBehind, entryAt, entryHeader } from './entries.ts'
 import { StoreDamagedError } from './errors.ts'
 import { readIfThere, replaceFile, writeAll } from './files.ts'
+import { HARD_STATE_MAGIC as MAGIC } from './format.ts'
 import {
   decodeHardStateEntry,
   encodeHardStateEntry,
@@ -21,10 +22,6 @@ import {
 } from './hard-state.ts'
 import { untilRoom } from './room.ts'
 
-/** The digit is the format of the whole store, including the blocks in its logs. */
-const MAGIC = Buffer.from('AMF3')
-/** Of the versions before 0.4. Their directories are refused, because a repair would take them for damaged. */
-const OLDER_MAGICS = ['AMF1', 'AMF2'].map((text) => Buffer.from(text))
 /** A rewrite costs as much as its snapshot. With this factor, rewrites cost a quarter as much as the patches. */
 const REWRITE_FACTOR = 4
 const REWRITE_MIN_BYTES = 4 * 1024 * 1024
@@ -112,12 +109,6 @@ export async function readHardState(paths: readonly string[], acknowledged: numb
     throw new StoreDamagedError(`The hard state in ${paths.join(' and in ')} is damaged`)
   const least = Math.max(acknowledged, version - 1) // A crash can come between the writes to the two files.
   return { hardState, version, damaged: files.filter((file) => file.version < least).map(({ path }) => path) }
-}
-
-/** False for a file that is missing or damaged. */
-export async function hasOlderFormat(path: string): Promise<boolean> {
-  const bytes = await readFile(path).catch(() => Buffer.alloc(0))
-  return OLDER_MAGICS.some((magic) => typeof entryAt(bytes, magic, 0) !== 'string')
 }
 
 function frame(version: number, entry: HardStateEntry): Buffer {

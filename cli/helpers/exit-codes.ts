@@ -52,7 +52,7 @@ const BY_ERROR_CODE: ReadonlyMap<string, ExitCode> = new Map(
     DATA_DIR_COPIED: EXIT.dataDirectory,
     DATA_DIR_UNREADABLE: EXIT.dataDirectory,
     DATA_DIR_OTHER_MESH: EXIT.dataDirectory,
-    DATA_DIR_TOO_NEW: EXIT.dataDirectory,
+    DATA_DIR_OTHER_FORMAT: EXIT.dataDirectory,
     DATA_DIR_EMPTY: EXIT.dataDirectory,
     IDENTITY_UNREADABLE: EXIT.dataDirectory,
     SECRET_UNREADABLE: EXIT.dataDirectory,

@@ -38,7 +38,6 @@ class Table {
       addresses: [],
       labels: {},
       ...this.classes,
-      features: ['time-travel'],
       ...(resources && { resources }),
       canHost: true,
       canKeep: true,
@@ -433,23 +432,4 @@ describe('[registry-checks-placement] an owner has room', () => {
     expect(owners(table)).toEqual([null, table.boot('b')])
     expect(table.table.reports[0]?.shards).toMatchObject([{ shard: first, outcome: 'waiting' }])
   })
-})
-
-test('[feature-needs-all-members] a feature waits for all members, and after its use no peer without it is admitted', () => {
-  const table = mesh()
-  const { features, leaving, ...entry } = table.table.peers.get(peerId('b'))!
-  const admitOld = (boot: string) =>
-    table.apply(boot, { kind: 'admit', entry: { ...entry, boot: table.boot(boot) }, previous: [entry.boot] })
-  const use = () => table.apply('a', { kind: 'use', feature: 'time-travel' })
-  admitOld('b')
-  expect(use()).toEqual({
-    ok: false,
-    why: 'needs-upgrade',
-    detail: 'not every peer of this mesh has "time-travel" yet. Upgrade b first',
-  })
-  table.recover('b', {}, 'c')
-  expect(use()).toEqual({ ok: true })
-  expect(admitOld('b2')).toMatchObject({ why: 'needs-upgrade' })
-  expect(table.admit('b3', 'b', ['b'])).toEqual({ ok: true })
-  expect(decodeRegistry(encodeRegistry(table.table)).usedFeatures).toEqual(['time-travel'])
 })

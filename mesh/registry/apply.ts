@@ -17,10 +17,7 @@
 //   changes it.
 // - [owner-can-read-state] A shard's owner has a version of its class that can read its state. The registry knows a
 //   version before any record has it.
-// - [feature-needs-all-members] A feature is used only if every member has it, and after that no peer without it is
-//   admitted. So all peers compute the same table.
 
-import { whoLacks, whyTooOld } from '../features.ts'
 import { type BootId, peerOfBoot, type StoreId } from '../ids.ts'
 import { arrive, expel, invite, nominate, redeem, roleIn, rotate, setRole, withdraw } from './access.ts'
 import { attach, detach } from './attached.ts'
@@ -105,8 +102,6 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
     case 'noop':
     case 'audit':
       return done
-    case 'use':
-      return use(table, command)
     case 'admit':
       return admit(table, command)
     case 'attach':
@@ -212,13 +207,6 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
   }
 }
 
-function use(table: RegistryTable, { feature }: Command & { kind: 'use' }): CommandResult {
-  const lacking = whoLacks(table, feature) // [feature-needs-all-members]
-  if (lacking !== undefined) return reject('needs-upgrade', lacking)
-  if (!table.usedFeatures.includes(feature)) table.usedFeatures = [...table.usedFeatures, feature]
-  return done
-}
-
 function admit(
   table: RegistryTable,
   { entry: offered, previous, stopped }: Command & { kind: 'admit' },
@@ -232,8 +220,6 @@ function admit(
     'this data directory is a copy of, or older than, the one this mesh knows',
   )
   if (isElsewhere(table, entry)) return foreign
-  const tooOld = whyTooOld(entry, table.usedFeatures) // [feature-needs-all-members]
-  if (tooOld !== undefined) return reject('needs-upgrade', tooOld)
   const wrongKey = whyKeysAreWrong(table, entry) // [one-mesh-key]
   if (wrongKey !== undefined) return reject('wrong-key', wrongKey)
   const conflict = entry.canHost ? whyClassesConflict(table, entry) : undefined

@@ -36,7 +36,6 @@ export interface RegistryTable extends RegistryState {
   restoredFrom?: LogKey
   isPaused?: true
   erasure: Erasure
-  usedFeatures: readonly string[]
   access: Access
   copies: number
   replicas: readonly Replica[]
@@ -78,7 +77,6 @@ export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shard
     keyId: undefined,
     keyChange: undefined,
     erasure: noErasure(0),
-    usedFeatures: [],
     access: NO_ACCESS,
     copies: 1,
     replicas: [],
@@ -110,7 +108,6 @@ export function encodeRegistry(table: RegistryTable): unknown {
     ...(table.isPaused && { isPaused: true }),
     ...(table.keyId === undefined ? {} : { keyId: table.keyId }),
     ...(table.keyChange && { keyChange: table.keyChange }),
-    ...(table.usedFeatures.length === 0 ? {} : { usedFeatures: table.usedFeatures }),
     ...(table.access !== NO_ACCESS && { access: table.access }),
     erasure: table.erasure,
     copies: table.copies,
@@ -160,7 +157,6 @@ type Encoded = {
   keyId?: string
   keyChange?: KeyChange
   erasure: Erasure
-  usedFeatures?: string[]
   access?: Access
   copies: number
   replicas: Replica[]
@@ -204,7 +200,6 @@ export function decodeRegistry(value: unknown, former?: RegistryTable): Registry
     keyId: encoded.keyId,
     keyChange: encoded.keyChange,
     erasure: encoded.erasure,
-    usedFeatures: encoded.usedFeatures ?? [],
     access: encoded.access ?? NO_ACCESS,
     copies: encoded.copies,
     replicas: encoded.replicas,

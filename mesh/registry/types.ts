@@ -19,8 +19,6 @@ export interface PeerEntry {
   readonly types: readonly string[]
   /** The capabilities of its classes, which stay the same for a boot's whole life. */
   readonly capabilities?: Capabilities
-  /** What its release can do: features.ts. It may name features that this release does not know. */
-  readonly features?: readonly string[]
   /** The resources that its actors share; left out if there are none. They stay the same for a boot's whole life. */
   readonly resources?: Resources
   /** ID of the encryption key that it wants the mesh to use, and those of its other keys. */
@@ -358,8 +356,6 @@ export interface RegistryState {
   readonly keyId: string | undefined
   readonly keyChange: KeyChange | undefined
   readonly erasure: Erasure
-  /** Features that are in use. A peer that lacks one is not admitted [feature-needs-all-members]. */
-  readonly usedFeatures: readonly string[]
   readonly access: Access
   /** No new log has fewer replicas, unless its class says so: copies.ts. */
   readonly copies: number
@@ -395,8 +391,6 @@ export interface RegistryState {
 export type Command =
   /** Changes nothing. Its result shows that everything committed before it is applied here, and that the head works. */
   | { readonly kind: 'noop' }
-  /** Comes before anything that needs a feature, which older peers would misread [feature-needs-all-members]. */
-  | { readonly kind: 'use'; readonly feature: string }
   | {
       readonly kind: 'admit'
       readonly entry: Omit<PeerEntry, 'leaving' | 'removed' | 'outdated'>
@@ -617,7 +611,6 @@ export type RejectReason =
   | 'not-leaving'
   | 'no-replicas'
   | 'not-storable'
-  | 'needs-upgrade'
   | 'expelled'
   | 'not-allowed'
   | 'unknown-invite'

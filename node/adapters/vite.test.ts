@@ -3,7 +3,7 @@
 import { existsSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { BACKUP_MAGIC } from '../../checkpoint/archive/backup-file.ts'
+import { BACKUP_MARK } from '../../checkpoint/archive/backup-file.ts'
 import { statusesAt, statusOf } from '../test-support/statuses.ts'
 import { APP, openPage, PATIENT, project } from './test-support/project.ts'
 
@@ -31,7 +31,7 @@ test('the dev server serves the gateway and loads edits, also after its restart,
     'other peer/store/1.log': '',
     'other peer/access.json': '{}',
     'public/open.txt': 'raw',
-    'public/monday': `${BACKUP_MAGIC}`,
+    'public/monday': `${BACKUP_MARK}3\n`,
     'mail.txt': 'raw',
     'key.ts': 'export const key = import.meta.env.KEY',
     'label.ts':

@@ -303,10 +303,10 @@ export type DataDirectoryCode =
   | 'DATA_DIR_COPIED'
   | 'DATA_DIR_UNREADABLE'
   | 'DATA_DIR_OTHER_MESH'
-  | 'DATA_DIR_TOO_NEW'
+  | 'DATA_DIR_OTHER_FORMAT'
   | 'DATA_DIR_EMPTY'
 
-/** The data directory is in use, a copy, unreadable, of another mesh, of a newer release, or in need of a restore: its code says which. */
+/** The data directory is in use, a copy, unreadable, of another mesh, of another release, or in need of a restore: its code says which. */
 export class DataDirectoryError extends MeshError {
   override name = 'DataDirectoryError'
   declare readonly code: DataDirectoryCode
@@ -347,7 +347,7 @@ export class PortInUseError extends MeshError {
   }
 }
 
-/** The releases of two peers cannot work together, or one lacks a feature that the mesh has used: upgrade the older side. */
+/** The releases of two peers speak different protocols. Run the same release on all peers. */
 export class IncompatibleVersionError extends MeshError {
   override name = 'IncompatibleVersionError'
   constructor(message: string, options?: MeshErrorOptions) {

@@ -15,7 +15,7 @@ import type { Batch } from '../web/http/streams.ts'
 import type { Candidate } from './succession.ts'
 
 /** Rises with each change here that an earlier release of actor-mesh would misread. */
-export const VERSION = 2
+export const VERSION = 3
 
 export interface Hello {
   readonly version: number

@@ -7,7 +7,6 @@ import type { Capabilities } from '../../mesh/capabilities.ts'
 import { type CoreInit, MeshCore } from '../../mesh/core.ts'
 import { type Door, doorWithoutKeys } from '../../mesh/door.ts'
 import type { Effect, MeshEvent, StoreEffect } from '../../mesh/effect.ts'
-import { whyTooOld } from '../../mesh/features.ts'
 import type { FoundingStage } from '../../mesh/founding.ts'
 import type { Service } from '../../mesh/grants.ts'
 import type { WaitingRecovery } from '../../mesh/head/recovery.ts'
@@ -98,8 +97,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   readonly #rescues = new PendingAnswers()
   readonly #journals = new Map<LogKey, Journal>()
   readonly #wantedJournals = new Map<string, Promise<OpenJournal>>()
-  /** The features that the peers at the other ends of the links have named. */
-  readonly #linked = new Map<PeerId, { readonly boot: BootId; readonly features: readonly string[] }>()
+  /** The boots at the other ends of the links. */
+  readonly #linked = new Map<PeerId, BootId>()
   readonly #frames = new CallFrames(
     () => this.#network,
     () => this.#core?.relays,
@@ -432,13 +431,13 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#rolledListeners.push(listener)
   }
 
-  connected(peer: PeerId, boot: BootId, features: readonly string[], relay?: PeerId): void {
-    this.#linked.set(peer, { boot, features })
+  connected(peer: PeerId, boot: BootId, relay?: PeerId): void {
+    this.#linked.set(peer, boot)
     this.#input({ type: 'connected', peer, boot, ...(relay && { relay }) })
     this.#reportWay(peer, 'link')
   }
   disconnected(peer: PeerId, boot: BootId, refused: boolean): void {
-    if (this.#linked.get(peer)?.boot === boot) {
+    if (this.#linked.get(peer) === boot) {
       this.#linked.delete(peer)
       this.#requests.linkLost(peer)
     }
@@ -451,7 +450,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     if (turn === undefined) this.#input({ type: 'message', from, boot, message })
     else
       void turn.then(
-        () => this.#linked.get(from)?.boot === boot && this.#input({ type: 'message', from, boot, message }),
+        () => this.#linked.get(from) === boot && this.#input({ type: 'message', from, boot, message }),
       )
   }
   gossip(from: PeerId, facts: readonly Fact[]): void {
@@ -583,9 +582,6 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         if (!registry) return
         this.#mover.registryChanged()
         for (const listener of this.#registryListeners) listener(registry)
-        // Drops links to peers that lack a used feature. The next handshake tells them why.
-        for (const [peer, linked] of this.#linked)
-          if (whyTooOld(linked, registry.usedFeatures)) this.#network?.relink(peer, linked.boot)
         return
       }
       case 'rescued':

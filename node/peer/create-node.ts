@@ -232,7 +232,6 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
             (!isHost(driver, relay) && !live(driver).some(({ peer }) => peer === to)),
           trust: authorizer,
           meshId: () => driver.pointer?.meshId ?? joining.meshId,
-          usedFeatures: () => directory.usedFeatures,
           mdns: options.mdns === true,
           name,
           logger,
@@ -283,9 +282,6 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
     let isCompared = false
     driver.onRegistry((state) => {
       events.registry(state)
-      directory
-        .rememberFeatures(state.usedFeatures)
-        .catch((err) => logger.warn({ err }, 'cannot write features.json'))
       duties.followRole(driver, state)
       if (!driver.admitted) return // Until then, the state may be an old one.
       peerFile.save(meshOf(state, self)).catch((err) => logger.warn({ err }, 'cannot write peer.json'))

@@ -20,7 +20,7 @@ import { BadObject } from '../../checkpoint/archive/parts.ts'
 import { idOf, type Timeline, Timelines } from '../../checkpoint/archive/timelines.ts'
 import type { Keyring } from '../../checkpoint/records/keyring.ts'
 import type { FoundingStage } from '../../mesh/founding.ts'
-import { ArchiveReader, reachOf, readSource } from '../actors/archive/archive-reader.ts'
+import { ArchiveReader, reachOf, readSource, userErrorOf } from '../actors/archive/archive-reader.ts'
 import type { Archiver } from '../actors/archive/archiver.ts'
 import type { Progress } from '../api/archive.ts'
 import { DataDirectoryError, MeshUnavailableError } from '../api/errors.ts'
@@ -115,7 +115,7 @@ async function look(archive: CheckedArchive, parts: FounderParts): Promise<Seen>
       return await seenIn(objects, keysOf(encryption))
     } catch (cause) {
       if (cause instanceof BadObject) return { hasMoment: true }
-      if (!(cause instanceof StoreUnavailable)) throw cause
+      if (!(cause instanceof StoreUnavailable)) throw userErrorOf(archive.url, 'used', cause)
       if (performance.now() >= deadline)
         throw new MeshUnavailableError(
           `the archive ${archive.url} cannot be read: ${cause.message}. It may have a mesh, so no new one is founded. Start again when it can be read`,

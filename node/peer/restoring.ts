@@ -24,6 +24,7 @@ import type { ArchiveAddress, ArchiveVerified } from '../api/archive.ts'
 import { BadInputError, DataDirectoryError } from '../api/errors.ts'
 import type { NodeOptions, RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
+import { refuseOtherFormat } from '../driver/other-format.ts'
 import { writeCheckedFile } from '../net/transport/checked-file.ts'
 import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../net/transport/index.ts'
 import { writePrivateFile } from '../net/transport/private-file.ts'
@@ -110,6 +111,7 @@ const namesIn = async (path: string): Promise<readonly string[]> =>
 
 /** True if it is empty, and false if it has only what a refused start or an interrupted restore has left. */
 async function checkUnused(path: string): Promise<boolean> {
+  await refuseOtherFormat(path)
   await mkdir(path, { recursive: true, mode: 0o700 })
   const [found] = await namesIn(path)
   if (found === undefined) return true

@@ -20,10 +20,10 @@ export type ServiceFrame = {
 
 export interface NetworkListener {
   /**
-   * An authenticated stream to this boot of the peer is open in both directions. `features`: those of its release.
+   * An authenticated stream to this boot of the peer is open in both directions.
    * `relay`: the member that it passes through, if any.
    */
-  connected(peer: PeerId, boot: BootId, features: readonly string[], relay?: PeerId): void
+  connected(peer: PeerId, boot: BootId, relay?: PeerId): void
   /**
    * The stream to that boot is gone. `refused`: its addresses refuse connections, so the process is gone. This is
    * reported at once when the stream closes, or in a second call if the refusal comes later.

@@ -546,7 +546,7 @@ test('a method can call Better Auth at the cost of its user, and a transaction o
   expect(await internalAdapter.findUserById(id)).toMatchObject({ name: 'ada' })
 })
 
-// Apps have such actors on their disks. If this test fails, the change needs a migration.
+// Apps bring such actors over by export and import. If this test fails, the change needs a migration.
 test('names, states and unique keys are those of release 0.4', async () => {
   const { mesh, adapter } = await start(1)
   const [createdAt, updatedAt, expiresAt] = [new Date(1), new Date(2), new Date('9999-01-01')]

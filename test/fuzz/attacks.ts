@@ -138,6 +138,6 @@ export const attacks: Readonly<Record<string, Readonly<Record<string, Buffer>>>>
     'lists of holes': patched([KEYS, [], 'list', [PIECES, [times(3, holes), 0, 1]]]),
     'a prototype': patched([KEYS, [], '__proto__', [KEYS, [], 'a', [VALUE, 1]]]),
   },
-  'hard-state-file': { 'headers that claim the rest': claims('AMF3', Buffer.from(noHardState)) },
+  'hard-state-file': { 'headers that claim the rest': claims('AMF4', Buffer.from(noHardState)) },
   'write-ahead-file': { 'headers that claim the rest': claims('AMW1', hex('00')) },
 }

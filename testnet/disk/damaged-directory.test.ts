@@ -19,7 +19,6 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import { MeshDriver } from '../../node/driver/driver.ts'
 import { Actor, createNode } from '../../node/index.ts'
-import { writeCheckedFile } from '../../node/net/transport/checked-file.ts'
 import { ControlClient } from '../../node/ops/control/client.ts'
 import { findingsIn } from '../../node/peer/directory/findings.ts'
 import { isWhole } from '../view.ts'
@@ -89,15 +88,7 @@ async function loneDirectory(): Promise<string> {
 }
 
 describe('small files', () => {
-  const CHECKED = [
-    'identity.key',
-    'mesh.secret',
-    'peer.json',
-    'access.json',
-    'key.id',
-    'features.json',
-    'listen.json',
-  ]
+  const CHECKED = ['identity.key', 'mesh.secret', 'peer.json', 'access.json', 'key.id', 'listen.json']
   const FILES = [...CHECKED, 'store/place.json']
 
   test.each([1, 3].flatMap((size) => DAMAGES.map((damage) => [damage, size] as const)))(
@@ -113,7 +104,6 @@ describe('small files', () => {
       for (const [round, name] of FILES.entries()) {
         await node.close()
         const file = join(dataDir, name)
-        if (name === 'features.json') await writeCheckedFile(file, { used: [] })
         damageFile(file, damage)
         const isNoticed = damage !== 'delete' && CHECKED.includes(name)
         if (isNoticed)

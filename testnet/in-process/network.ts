@@ -3,7 +3,6 @@
 // no others.
 
 import { decode, encode } from '../../checkpoint/records/codec.ts'
-import { FEATURES } from '../../mesh/features.ts'
 import type { BootId, PeerId } from '../../mesh/ids.ts'
 import type { ProbeResult } from '../../mesh/input.ts'
 import type { Fact } from '../../mesh/membership/types.ts'
@@ -267,7 +266,7 @@ export class SimNetwork {
     ] as const) {
       const boot = of.boot()
       this.#boots.set(`${at.peer}<${of.peer}`, boot)
-      at.schedule(() => at.listener.connected(of.peer, boot, FEATURES))
+      at.schedule(() => at.listener.connected(of.peer, boot))
     }
   }
 

@@ -12,6 +12,7 @@ import { type ObjectStore, StoreUnavailable } from '../../../checkpoint/archive/
 import { BadObject, PartStore, type PartStoreOptions } from '../../../checkpoint/archive/parts.ts'
 import { pathOf, StoredLog } from '../../../checkpoint/archive/stored-log.ts'
 import { type Timeline, Timelines } from '../../../checkpoint/archive/timelines.ts'
+import { OtherFormat } from '../../../checkpoint/format.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
 import { keysInUse } from '../../../mesh/registry/keys.ts'
@@ -45,7 +46,7 @@ export function userErrorOf(address: string, done: string, cause: unknown): unkn
 }
 
 function adviceFor(error: unknown): string | undefined {
-  if (error instanceof Unrestorable) return error.advice
+  if (error instanceof Unrestorable || error instanceof OtherFormat) return error.advice
   if (error instanceof NoBackup) return 'Use another backup'
   if (!(error instanceof BadObject || error instanceof MomentGone)) return undefined
   if (error instanceof BadObject && error.neededKey) return GIVE_KEY
@@ -60,7 +61,9 @@ export async function openSource(source: string | ArchiveAddress): Promise<Objec
   const place = checkedAddress(address)
   if (!(await stat(place).catch(() => undefined))?.isFile()) return openObjects(address)
   return BackupFile.open(place).catch((error: unknown) =>
-    Promise.reject(error instanceof NoBackup ? error : new NoBackup(reasonOf(error))),
+    Promise.reject(
+      error instanceof NoBackup || error instanceof OtherFormat ? error : new NoBackup(reasonOf(error)),
+    ),
   )
 }
 
@@ -140,7 +143,9 @@ export class ArchiveReader {
     if (objects instanceof BackupFile) return ArchiveReader.of(new PartStore(objects, '', options))
     const timelines = new Timelines(objects, options)
     if (timeline !== undefined) {
-      const all = await timelines.all().catch(() => undefined)
+      const all = await timelines
+        .all()
+        .catch((error: unknown) => (error instanceof OtherFormat ? Promise.reject(error) : undefined))
       const found = all?.find(({ number }) => number === timeline)
       const reader = await ArchiveReader.of(timelines.storeOf({ number: timeline }), found)
       if (all === undefined || found || reader.catalog.summary) return reader

@@ -6,6 +6,7 @@ import type { Catalog, Span } from '../../../checkpoint/archive/catalog.ts'
 import type { ObjectStore } from '../../../checkpoint/archive/object-store.ts'
 import { BadObject } from '../../../checkpoint/archive/parts.ts'
 import { idOf, Timelines } from '../../../checkpoint/archive/timelines.ts'
+import { OtherFormat } from '../../../checkpoint/format.ts'
 import { anything, count, list, number, object, optional, text } from '../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { compareIds, type LogKey } from '../../../mesh/ids.ts'
@@ -288,9 +289,10 @@ export class Archiver {
       )
       return awaited === undefined && writer.restorable.at(-1)?.to ? 'done' : 'again'
     } catch (error) {
-      const isRefused = error instanceof ForeignArchive || error instanceof BadObject
+      const isForeign = error instanceof ForeignArchive || error instanceof OtherFormat
+      const isRefused = isForeign || error instanceof BadObject
       if (isRefused || error instanceof Overtaken) this.#writer = undefined
-      if (error instanceof ForeignArchive) this.status = undefined
+      if (isForeign) this.status = undefined
       const isPassing = error instanceof Overtaken || error instanceof MeshUnavailableError
       this.#tell(isPassing ? lasting(reasonOf(error)) : problemOf(error))
       return isRefused ? 'refused' : isPassing ? 'again' : 'done'
@@ -344,6 +346,8 @@ function toldOf(catalog: Catalog, spans: readonly Span[]) {
 }
 
 function problemOf(error: unknown): string {
+  if (error instanceof OtherFormat)
+    return `${error.message}, so this mesh writes nothing there. ${error.advice}`
   if (!(error instanceof BadObject)) return reasonOf(error)
   const advice = error.neededKey ? 'Give the peers that key as a previous one' : 'Put it back'
   return `${error.message}. ${advice}, or give the mesh another address`

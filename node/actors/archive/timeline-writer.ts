@@ -128,7 +128,7 @@ export class TimelineWriter {
   /** The timelines at this address, as far as they are not known to be removed. */
   #all: readonly Timeline[]
 
-  /** Rejects with ForeignArchive [own-timeline-only], Overtaken, BadObject or StoreUnavailable. */
+  /** Rejects with ForeignArchive [own-timeline-only], Overtaken, OtherFormat, BadObject or StoreUnavailable. */
   static async open(init: TimelineWriterInit): Promise<TimelineWriter> {
     const { mesh, clock, timelines } = init
     const { meshId, succeeds } = mesh.registry!

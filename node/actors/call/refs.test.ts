@@ -146,7 +146,7 @@ describe('references are values', () => {
     expect(inspect({ ref })).toBe('{ ref: [actor Counter/x] }')
   })
 
-  test('bytes written by this release are read by every later one', () => {
+  test('its stored form is a tag with the type and the name', () => {
     const bytes = Buffer.from('d9a8718267436f756e7465726178', 'hex')
     const referent = { type: 'Counter', name: 'x', init: new Uint8Array() }
     expect(Buffer.from(encodeUser(makeRef(referent, nobody), 'value')).toString('hex')).toBe(

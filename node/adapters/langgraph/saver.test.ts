@@ -387,7 +387,7 @@ test('[latest-has-no-child] a server whose clock is behind loses no turn', async
   }
 })
 
-// Apps have such actors on their disks. If this test fails, the change needs a migration.
+// Apps bring such actors over by export and import. If this test fails, the change needs a migration.
 test('a thread of release 0.4 can be read', async () => {
   const { mesh, saver } = await start()
   const bytes = (text: string) => new TextEncoder().encode(text)

@@ -129,14 +129,6 @@ describe.each([
     ])
   })
 
-  it('refuses a peer that lacks a feature, once the mesh has used it', async () => {
-    const old = side(dialler, listener)
-    const upgraded = { ...old, introduce: () => ({ ...old.introduce(), features: ['time-travel'] }) }
-    const member = side(listener, dialler, { usedFeatures: () => ['time-travel'] })
-    expect(await meet(old, member)).toMatchObject(Array(2).fill({ code: 'INCOMPATIBLE_VERSION' }))
-    expect(await meet(upgraded, member)).toMatchObject([{ kind: 'open' }, { kind: 'open' }])
-  })
-
   it('refuses a proof made for another peer: [credentials-bound-to-peer]', async () => {
     const third = await meet(side(dialler, peerId('12D3KooWC')), side(listener, dialler))
     expect(third[0]).toMatchObject({ kind: 'refused', code: 'WRONG_SECRET' })

@@ -28,7 +28,6 @@ import {
   tryRead,
   variants,
 } from '../../../checkpoint/shapes.ts'
-import { whyTooOld } from '../../../mesh/features.ts'
 import { type BootId, compareIds, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { MAX_SECRETS } from '../../../mesh/registry/access.ts'
 import { type RefusalCode, refusalText } from './errors.ts'
@@ -36,10 +35,10 @@ import { MAX_ADDRESSES, MAX_INVITE_ID, MAX_PROOFS, MAX_TEXT } from './limits.ts'
 import type { Approach, PeerCredentials, Trust } from './trust.ts'
 
 /**
- * The version of the handshake itself. Peers of two versions refuse each other, so anything else that is new is a
- * feature (mesh/features.ts). `hello` and `reject` never change their shape.
+ * Raise it with each change that peers of two releases would disagree about: in messages, in commands, or in how the registry
+ * applies those (ADR 0026). Peers of two versions refuse each other. `hello` and `reject` never change their shape.
  */
-export const PROTOCOL_VERSION = 4
+export const PROTOCOL_VERSION = 5
 
 /** A peer's description of itself, for a trusted side. */
 export interface Introduction {
@@ -48,8 +47,6 @@ export interface Introduction {
   readonly meshId?: string
   readonly name: string
   readonly addresses: readonly string[]
-  /** What its release can do: mesh/features.ts. */
-  readonly features?: readonly string[]
 }
 
 type RejectCode = RefusalCode | 'DUPLICATE' | 'MALFORMED' | 'NO_HEAD'
@@ -68,7 +65,6 @@ const self = object<Introduction>({
   meshId: optional(text(MAX_TEXT)),
   name: text(MAX_TEXT),
   addresses: list(text(MAX_TEXT), MAX_ADDRESSES),
-  features: optional(list(text(MAX_TEXT))),
 })
 const credentials = object<PeerCredentials>({
   proofs: list(text(128), MAX_PROOFS),
@@ -103,8 +99,6 @@ export interface HandshakeSide {
   /** This peer dials a configured address. */
   readonly isGiven?: boolean
   introduce(): Introduction
-  /** The features that the mesh has used. A peer that lacks one is refused. */
-  usedFeatures?(): readonly string[]
   /** Called only on the lower ID, once it trusts the other side: should this stream be the link? */
   decide(remote: Introduction): Promise<boolean>
 }
@@ -217,7 +211,6 @@ export class Handshake {
       throw new Stop({ kind: 'failed', detail: 'the peer introduced itself as another' }, 'MALFORMED')
     const own = this.#side.introduce().meshId
     if (own !== undefined && stated.meshId !== undefined && own !== stated.meshId) throw refuse('OTHER_MESH')
-    if (whyTooOld(stated, this.#side.usedFeatures?.() ?? [])) throw refuse('INCOMPATIBLE_VERSION')
     return stated
   }
 }

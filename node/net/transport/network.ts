@@ -13,7 +13,6 @@
 import { isIP } from 'node:net'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { FEATURES } from '../../../mesh/features.ts'
 import { type BootId, type PeerId, peerId } from '../../../mesh/ids.ts'
 import type { ProbeResult } from '../../../mesh/input.ts'
 import type { Fact } from '../../../mesh/membership/types.ts'
@@ -88,8 +87,6 @@ export interface NetworkOptions extends AddressLists {
   readonly trust: Trust
   /** Undefined until this peer knows its mesh. Peers of different meshes refuse each other once both know theirs. */
   meshId(): string | undefined
-  /** The features that the mesh has used. Peers that lack one are refused. Default: none. */
-  usedFeatures?(): readonly string[]
   /** Looks for members on the local network. Default false. */
   readonly mdns?: boolean
   /** The name that people see. */
@@ -227,11 +224,9 @@ export class LibP2pNetwork implements Network {
         return {
           name: options.name,
           addresses: this.addresses(),
-          features: FEATURES,
           ...(meshId === undefined ? {} : { meshId }),
         }
       },
-      usedFeatures: () => options.usedFeatures?.() ?? [],
       events: {
         message: (link, message) => this.#notify((to) => to.message(link.peer, link.boot, message)),
         service: (link, frame) => this.#notify((to) => to.service(link.peer, link.boot, frame)),
@@ -498,7 +493,7 @@ export class LibP2pNetwork implements Network {
     this.#discovery.drop(link.peer)
     this.#gossip.admit(link.connection)
     this.#options.logger?.debug({ boot: link.boot, name: link.remote.name, relay: link.relay }, 'link opened')
-    this.#notify((to) => to.connected(link.peer, link.boot, link.remote.features ?? [], link.relay))
+    this.#notify((to) => to.connected(link.peer, link.boot, link.relay))
   }
 
   #openedDirectly(link: Link): void {

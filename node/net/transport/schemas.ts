@@ -170,7 +170,6 @@ const shards = list(object<ShardEpoch>(shardEpoch), MANY)
 /** In the order in which their issuers write the fields: the head puts the commands into its log as they were read. */
 export const commands: Variants<Command, 'kind'> = {
   noop: {},
-  use: { feature: name },
   admit: {
     entry: object<Omit<PeerEntry, 'leaving' | 'removed' | 'outdated'>>({
       peer,
@@ -195,7 +194,6 @@ export const commands: Variants<Command, 'kind'> = {
           }),
         ),
       ),
-      features: optional(list(name, 1_000)),
       resources,
       keyId,
       previousKeyIds,
@@ -356,7 +354,6 @@ const notDone = object<CommandResult & { ok: false }>({
     'not-leaving',
     'no-replicas',
     'not-storable',
-    'needs-upgrade',
     'expelled',
     'not-allowed',
     'unknown-invite',

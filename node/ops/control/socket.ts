@@ -3,6 +3,8 @@
 import { type ClientRequest, type RequestOptions, request } from 'node:http'
 import { resolve } from 'node:path'
 import type { Duplex } from 'node:stream'
+import { DataDirectoryError } from '../../api/errors.ts'
+import { refuseOtherFormat } from '../../driver/other-format.ts'
 import { connectTo, isForbidden } from './location.ts'
 import { ControlError, errorFromWire, UPGRADE_PROTOCOL, upgraded } from './wire.ts'
 
@@ -36,7 +38,7 @@ export class ControlSocket {
     this.#delegate = delegate
   }
 
-  /** Resolves with the body of the answer. Rejects with a ControlError: the server's, NOT_RUNNING, NOT_ALLOWED or NO_ANSWER. */
+  /** Resolves with the body of the answer. Rejects with a ControlError: the server's, NOT_RUNNING, NOT_ALLOWED, NO_ANSWER or DATA_DIR_OTHER_FORMAT. */
   send(route: string, body: unknown, waitMs: number): Promise<unknown> {
     return new Promise((done, fail) => {
       this.#requestWithin(waitMs, route, body, { heard: done, ended: () => done(undefined), fail })
@@ -90,10 +92,10 @@ export class ControlSocket {
       ? { connection: 'upgrade', upgrade: UPGRADE_PROTOCOL }
       : { 'content-length': Buffer.byteLength(sent) }
     const createConnection: RequestOptions['createConnection'] = (_, created) =>
-      void connectTo(this.#directory, signal).then(
-        (socket) => created(null, socket),
-        created as (error: Error) => void,
-      )
+      // A peer of another release may misread the request, and this one its answer.
+      void refuseOtherFormat(this.#directory)
+        .then(() => connectTo(this.#directory, signal))
+        .then((socket) => created(null, socket), created as (error: Error) => void)
     const outgoing = request({ createConnection, method, path, headers }, (response) => {
       const read = (line: string): unknown => {
         if (response.statusCode !== 200) throw errorFromWire(line && this.#parse(line))
@@ -135,6 +137,8 @@ export class ControlSocket {
   }
 
   #failure(error: NodeJS.ErrnoException): ControlError {
+    if (error instanceof DataDirectoryError)
+      return new ControlError({ code: error.code, message: error.message })
     if (['ENOENT', 'ENOTDIR', 'ECONNREFUSED'].includes(error.code ?? ''))
       return new ControlError({ code: 'NOT_RUNNING', message: this.#delegate.notRunning })
     if (!isForbidden(error)) return this.#noAnswer(`broke off: ${error.message}`)

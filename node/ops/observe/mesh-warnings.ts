@@ -1,6 +1,5 @@
 // What is wrong with the mesh, as this peer sees it: lost majorities, and actors that wait.
 
-import { whoLacks } from '../../../mesh/features.ts'
 import { isHashed, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
 import { describeDamage } from '../../../mesh/logs/damage.ts'
 import { knownNames, withNames } from '../../../mesh/peer-names.ts'
@@ -43,15 +42,6 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
     text,
     over: `${nameOf(peer)} is refused no more, or is gone`,
   }))
-  const features = [...(registry?.peers.values() ?? [])].flatMap((peer) => peer.features ?? [])
-  const lacking = features.map((feature) => whoLacks(registry!, feature)).find(Boolean)
-  if (lacking !== undefined)
-    warnings.push({
-      key: 'releases',
-      code: 'OLDER_PEERS',
-      text: `some features are off, because ${lacking}`,
-      over: 'all peers have the same features',
-    })
   const missing = missingRegistryReplicas(driver)
   if (pointer && missing.length > 0 && uptimeMs >= REACHING_MS) {
     const isHere = new Set(live(driver).map(({ peer }) => peer))

@@ -7,7 +7,7 @@ import { lockDirectory, meaningOf } from '../../../checkpoint/store/directory.ts
 import { DirectoryInUseError, reasonOf } from '../../../checkpoint/store/errors.ts'
 import { untilRoom } from '../../../checkpoint/store/room.ts'
 import { DataDirectoryError } from '../../api/errors.ts'
-import { refuseOtherRelease } from './data-directory.ts'
+import { refuseOtherFormat } from '../../driver/other-format.ts'
 
 export class HolderLock {
   readonly #path: string
@@ -20,16 +20,15 @@ export class HolderLock {
   /** Creates the directory if necessary. False if another process has the lock. Rejects with DataDirectoryError. */
   async take(): Promise<boolean> {
     const path = this.#path
+    await refuseOtherFormat(path)
     try {
       await mkdir(path, { recursive: true, mode: 0o700 })
       const names = await readdir(path)
-      if (!names.includes('lock')) await refuseOtherRelease(path)
       // It will hold the secret, and is often inside a project. One that is not empty may hold the user's files, too.
       if (names.length === 0) await writeFile(join(path, '.gitignore'), '*\n')
       this.#lock ??= await untilRoom(() => lockDirectory({ path }))
       return true
     } catch (cause) {
-      if (cause instanceof DataDirectoryError) throw cause
       if (meaningOf(cause, path) instanceof DirectoryInUseError) return false
       throw new DataDirectoryError(
         'DATA_DIR_UNREADABLE',

@@ -13,7 +13,7 @@ import {
 } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { BACKUP_MAGIC } from '../../../checkpoint/archive/backup-file.ts'
+import { BACKUP_MARK } from '../../../checkpoint/archive/backup-file.ts'
 import { foldersAbove, isFile, isInside, isInstalled } from '../../actors/loader/paths.ts'
 import { BadInputError } from '../../api/errors.ts'
 
@@ -69,12 +69,12 @@ function isPrivateFolder(folder: string): boolean {
 }
 
 function isBackup(file: string): boolean {
-  const head = Buffer.alloc(BACKUP_MAGIC.length)
+  const head = Buffer.alloc(BACKUP_MARK.length)
   const descriptor = openSync(file, 'r')
   try {
     readSync(descriptor, head)
   } finally {
     closeSync(descriptor)
   }
-  return head.equals(BACKUP_MAGIC)
+  return head.toString('latin1') === BACKUP_MARK
 }

@@ -49,7 +49,6 @@ export interface MeetingInit {
   readonly trust: Trust
   boot(): BootId
   introduce(): Omit<Introduction, 'boot'>
-  usedFeatures(): readonly string[]
   readonly events: LinkEvents
   refused(peer: PeerId, code: RefusalCode, text: string): void
   debug(text: string): void
@@ -234,7 +233,6 @@ export class Meeting {
         trust(connection)
         return { ...this.#init.introduce(), boot: localBoot }
       },
-      usedFeatures: this.#init.usedFeatures,
       decide: async (remote: Introduction) => {
         unlock = await links.decide(peer, remote, isCircuit(connection.remoteAddr))
         return unlock !== undefined

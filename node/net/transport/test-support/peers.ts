@@ -81,7 +81,7 @@ export class Peers {
         boot: () => own.peer?.boot ?? first,
       },
       {
-        connected: (peer, of, _features, relay) =>
+        connected: (peer, of, relay) =>
           heard.push({ kind: 'connected', peer, boot: of, ...(relay && { relay }) }),
         disconnected: (peer, of, refused) => heard.push({ kind: 'disconnected', peer, boot: of, refused }),
         message: (from, _boot, message) => heard.push({ kind: 'message', from, message }),

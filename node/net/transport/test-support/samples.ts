@@ -150,7 +150,6 @@ export const commands = [
   { kind: 'invite', id: '0badcafe', key: 'i'.repeat(43), role: 'host', uses: 2, at: 5, endsAt: 9 },
   { kind: 'redeem', key: 'i'.repeat(43), proof: 'signed', peer: '12D3KooWB', name: 'b', at: 6 },
   { kind: 'withdraw', id: '0badcafe' },
-  { kind: 'use', feature: 'time-travel' },
   { kind: 'rotate', key: 'r'.repeat(43) },
   { kind: 'role', peer: '12D3KooWB', role: 'keep', key: 's'.repeat(43) },
   { kind: 'nominate', peer: '12D3KooWB' },
