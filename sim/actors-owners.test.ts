@@ -26,7 +26,7 @@ function holdHandOvers(at: ActorMesh, peer: PeerId): { readonly came: boolean } 
   return report
 }
 
-test('[nothing-after-hand-over] serveAfterHandOver: between its hand-over and the commit of that, an actor answers nothing', async () => {
+test('[nothing-after-hand-over]: between its hand-over and the commit of that, an actor answers nothing', async () => {
   const at = await meshOf(5)
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -44,7 +44,7 @@ test('[nothing-after-hand-over] serveAfterHandOver: between its hand-over and th
 })
 
 test.each(LEDGER_KINDS)(
-  '[nothing-after-hand-over] startAfterHandOver: a call that waited for a state is not executed if the state has moved, %s',
+  '[nothing-after-hand-over]: a call that waited for a state is not executed if the state has moved, %s',
   async (_, types) => {
     const at = await meshOf(7, { types })
     const [zero, one] = at.ids as [PeerId, PeerId]
@@ -71,7 +71,7 @@ test.each(LEDGER_KINDS)(
   },
 )
 
-test('[no-segment-skipped] passOverASegment: a new owner that cannot read the state waits for it', async () => {
+test('[no-segment-skipped]: a new owner that cannot read the state waits for it', async () => {
   const at = await meshOf(7)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -87,7 +87,7 @@ test('[no-segment-skipped] passOverASegment: a new owner that cannot read the st
   expect(await at.mesh.await(reading, 90_000)).toMatchObject({ tokens: ['a1'] })
 })
 
-test('rollDuringReadConfirmation: a read that waits for a rolled journal is confirmed by the next one', async () => {
+test('a read that waits for a rolled journal is confirmed by the next one', async () => {
   const at = await meshOf(6)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -160,7 +160,7 @@ test('newestJournalWins: the state comes from the newest epoch, even if its jour
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
 })
 
-test('[latest-attempt-counts] believeALateError: an error of the old owner does not end a call that the new one has', async () => {
+test('[latest-attempt-counts]: an error of the old owner does not end a call that the new one has', async () => {
   const at = await meshOf(5)
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -186,7 +186,7 @@ test('[latest-attempt-counts] believeALateError: an error of the old owner does 
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
 })
 
-test('[latest-attempt-counts] believeALateResult: the old owner has changed nothing, but the new one does', async () => {
+test('[latest-attempt-counts]: the old owner has changed nothing, but the new one does', async () => {
   const at = await meshOf(5)
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -224,7 +224,7 @@ test('a caller whose old registry shows an actor as stopped reaches the next one
   expect(await at.mesh.await(reading, 90_000)).toMatchObject({ tokens: ['new'] })
 })
 
-test('[read-only-committed] mixedLengths: who follows another actor from the same journal brings what was written there since', async () => {
+test('[read-only-committed]: who follows another actor from the same journal brings what was written there since', async () => {
   const at = await meshOf(7)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
@@ -237,7 +237,7 @@ test('[read-only-committed] mixedLengths: who follows another actor from the sam
   expect(await at.tokens(zero, 'b')).toEqual(['b1', 'b2'])
 })
 
-test('oneUnreadableForAll: a block that can’t be read keeps those waiting who may need it, and nobody else', async () => {
+test('a block that can’t be read keeps those waiting who may need it, and nobody else', async () => {
   const hosts = new Set(['01'])
   const describe = (id: PeerId) => ({ canHost: hosts.has(id.slice(-2)) })
   const at = await meshOf(7, { describe, settings: { rebalanceMoves: 0 } })
@@ -258,7 +258,7 @@ test('oneUnreadableForAll: a block that can’t be read keeps those waiting who 
   await expect(at.mesh.await(waiting)).rejects.toThrow('format 99')
 })
 
-test('[wake-on-relevant-change] sleepThroughTheNews: a call that waits goes to the new owner of its actor as soon as its peer knows it', async () => {
+test('[wake-on-relevant-change]: a call that waits goes to the new owner of its actor as soon as its peer knows it', async () => {
   const at = await meshOf(5)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')

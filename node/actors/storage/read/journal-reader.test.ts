@@ -150,7 +150,7 @@ test('what many actors need of a journal is asked together, and an unreadable bl
   expect(asked).toEqual(['traces', 'traces', 'blocks'])
 })
 
-test('[read-only-committed] mixedLengths: of actors that are read at the same time, each gets its journal up to its own length', async () => {
+test('[read-only-committed]: of actors that are read at the same time, each gets its journal up to its own length', async () => {
   const blocks = [blockOf('a', 'b'), blockOf('a', 'b')]
   const { read } = await readerBeside(blocks)
   expect(await Promise.allSettled([read('a', 2), read('b', 1)])).toEqual([
