@@ -37,7 +37,8 @@ const LONG_SIDE_BY_SIDE = [
 
 /** Small meshes that start many processes or threads, which takes a second or two each, or that wait for real time-outs. */
 const LONG_MESHES = [
-  'cli/{archive,check,dev,membership,migrate,node-http,process,rescue,self-restore,servers,rewind,testnet,testnet-background}.test.ts',
+  'cli/{archive,check,dev,node-http,process,rescue,self-restore,servers}.test.ts',
+  'cli/{actors/migrate,actors/restore,members/members,testnet/*}.test.ts',
   'examples/{basket,chat,examples,starter,tracker,tutorial,workflows}.test.ts',
   'node/**/*.real.test.ts',
   'node/attach/*.test.ts',

@@ -208,7 +208,7 @@ test('a mesh without an archive says so calmly', async () => {
 })
 
 test.each([
-  [['restore', 'a.backup', 'Counter/a', '--at', '5m'], 'mesh rewind Counter/a --at'],
+  [['restore', 'a.backup', 'Counter/a', '--at', '5m'], 'mesh actors restore Counter/a --at'],
   [['restore', 'a.backup', 'Counter/a', '--take-over'], 'for a whole mesh'],
   [['restore', 'a.backup', '--at', 'yesterday'], 'is not a time'],
   [['archive', 'verify', '--encryption-key-file', 'key'], 'uses its own keys'],

@@ -90,7 +90,8 @@ const address = (): string => {
   return `127.0.0.1:${port}`
 }
 const invite = async (): Promise<string> =>
-  (JSON.parse((await mesh('invite', '--data-dir', 'up', '--json')).out) as { invite: string }).invite
+  (JSON.parse((await mesh('members', 'invite', '--data-dir', 'up', '--json')).out) as { invite: string })
+    .invite
 const memberAddress = async (): Promise<string> => {
   const { out } = await mesh('members', '--data-dir', 'up', '--json')
   return (JSON.parse(out) as [{ addresses: [string] }])[0].addresses[0]
@@ -118,7 +119,7 @@ const CASES: readonly (readonly [
   ['a wrong invite', [...fresh, '--invite', 'mesh2-abc'], 2, 'invite'],
   ['a secret file that is not there', [...fresh, '--secret-file', 'none'], 2, '--secret-file'],
   ['a secret file with no secret in it', [...fresh, '--secret-file', 'short.secret'], 2, '32 bytes'],
-  ['--join without a secret', [...fresh, '--join', '127.0.0.1:1'], 2, 'mesh invite'],
+  ['--join without a secret', [...fresh, '--join', '127.0.0.1:1'], 2, 'mesh members invite'],
   ['a wrong duration', ['call', 'A/a', 'm', '--timeout', 'soon'], 2, '--timeout'],
   ['an actor without a name', ['call', 'Counter', 'value', ...up], 2, '<type>/<name>'],
   ['an argument that is not JSON', ['call', 'Counter/a', 'increment', '{n:1}', ...up], 2, 'not valid JSON'],
@@ -159,7 +160,7 @@ const CASES: readonly (readonly [
   ['no node there', ['status', '--data-dir', 'nowhere'], 3, 'no node is running'],
   ['an unknown type', ['call', 'Nobody/a', 'value', ...up], 1, /Nobody.*known are Counter/],
   ['an unknown method', ['call', 'Counter/a', 'decrement', ...up], 1, /decrement.*increment/],
-  ['an unknown actor', ['delete', 'Counter/nobody', '--yes', ...up], 12, 'mesh actors'],
+  ['an unknown actor', ['actors', 'delete', 'Counter/nobody', '--yes', ...up], 12, 'mesh actors'],
   ["a method's own error", ['call', 'Counter/a', 'fail', ...up], 1, /RangeError.*no such shelf/],
   ['a state that cannot be kept', ['call', 'Counter/a', 'spoil', ...up], 1, /settings.*handlers.*1/],
 ]

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { PeerMetrics } from '../node/api/metrics.ts'
 import { loadCommands } from './commands.ts'
+import { nameOf } from './helpers/command.ts'
 import { cli, fakeNode, tempDir } from './test-support/run-cli.ts'
 
 test('status for people and for programs', async () => {
@@ -86,7 +87,8 @@ test('peers have unique names, and whole IDs only with --verbose', async () => {
       ' it waits for shop…aaaaAAAA, which is away, and for everybody else who keeps its copies, as long as\n that takes\n',
   )
   expect((await cli(['actors', '--verbose'], { node })).out).toContain(two)
-  for (const text of ['shop…bbbbBBBB', 'bbbbBBBB', two]) await cli(['restart', `Probe/${text}`], { node })
+  for (const text of ['shop…bbbbBBBB', 'bbbbBBBB', two])
+    await cli(['actors', 'restart', `Probe/${text}`], { node })
   expect(node.asked).toEqual(Array(3).fill(`restart Probe/${two}`))
   node.onCall = () => {
     throw Object.assign(new Error(`${one} is away`), { code: 'ACTOR_UNAVAILABLE' })
@@ -170,16 +172,20 @@ test.each([
 
 test('restart', async () => {
   const node = await fakeNode()
-  expect((await cli(['restart', 'Counter/a'], { node })).out).toBe('Counter/a starts again with its state\n')
+  expect((await cli(['actors', 'restart', 'Counter/a'], { node })).out).toBe(
+    'Counter/a starts again with its state\n',
+  )
   expect(node.asked).toEqual(['restart Counter/a'])
 })
 
 test('the options of restart and delete reach the node', async () => {
   const node = await fakeNode()
-  await cli(['restart', '--force', 'Counter/a'], { node })
-  const { out } = await cli(['delete', 'Counter/a', '--force', '--keep-name', '--yes', '--json'], { node })
+  await cli(['actors', 'restart', '--force', 'Counter/a'], { node })
+  const { out } = await cli(['actors', 'delete', 'Counter/a', '--force', '--keep-name', '--yes', '--json'], {
+    node,
+  })
   expect(JSON.parse(out)).toEqual({ deleted: 'Counter/a' })
-  expect((await cli(['delete', 'Counter/a', '-y'], { node })).out).toBe('Counter/a is deleted\n')
+  expect((await cli(['actors', 'delete', 'Counter/a', '-y'], { node })).out).toBe('Counter/a is deleted\n')
   expect(node.asked).toEqual([
     'restart Counter/a force',
     'delete Counter/a force keepName',
@@ -188,29 +194,32 @@ test('the options of restart and delete reach the node', async () => {
 })
 
 test.each([
-  ['delete', 'A/a'],
-  ['rewind', 'A/a', '3'],
+  ['actors', 'delete', 'A/a'],
+  ['actors', 'restore', 'A/a', '3'],
   ['restore', 'a.backup', 'A/a'],
   ['backup', import.meta.filename],
-  ['expel', 'shop-2'],
+  ['members', 'expel', 'shop-2'],
   ['kv', 'delete', 'key'],
-])('mesh %s asks a person before it destroys something, and a script has to say --yes', async (...argv) => {
-  const node = await fakeNode()
-  expect(await cli(argv, { node, input: 'y' })).toMatchObject({
-    code: 2,
-    err: expect.stringContaining('add --yes'),
-  })
-  for (const input of ['', 'n', 'yesterday'])
-    expect((await cli(argv, { node, isInteractive: true, input })).err).toMatch(
-      /Proceed\? .*nothing was done/,
-    )
-  expect(node.asked).toEqual([])
-  expect((await cli(argv, { node, isInteractive: true, input: 'y' })).code).not.toBe(2)
-})
+])(
+  'mesh %s %s asks a person before it destroys something, and a script has to say --yes',
+  async (...argv) => {
+    const node = await fakeNode()
+    expect(await cli(argv, { node, input: 'y' })).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('add --yes'),
+    })
+    for (const input of ['', 'n', 'yesterday'])
+      expect((await cli(argv, { node, isInteractive: true, input })).err).toMatch(
+        /Proceed\? .*nothing was done/,
+      )
+    expect(node.asked).toEqual([])
+    expect((await cli(argv, { node, isInteractive: true, input: 'y' })).code).not.toBe(2)
+  },
+)
 
 test('a rewind to a time shows its plan before it asks, and then goes to the same moment', async () => {
   const node = await fakeNode()
-  const argv = ['rewind', 'Counter', '--at', '1970-01-01T00:00:05Z', '--from-name', 'a']
+  const argv = ['actors', 'restore', 'Counter', '--at', '1970-01-01T00:00:05Z', '--from-name', 'a']
   const { out, err } = await cli(argv, { node, isInteractive: true, input: 'y' })
   expect(err).toMatch(/1 to be changed: a\n +a.count: 0 → 7\n.*--delete-created.*states of 1 actor\./s)
   expect(out).toMatch(/as of 1970-01-01T00:00:01.000Z.*To undo it.*--at 1970-01-01T00:00:09.000Z/s)
@@ -218,15 +227,15 @@ test('a rewind to a time shows its plan before it asks, and then goes to the sam
     { at: 5000, gte: 'a', dryRun: true },
     { at: 1000, gte: 'a' },
   ])
-  expect((await cli(['rewind', 'Counter'], { node })).err).toContain('--at 15m')
-  expect((await cli(['rewind', 'Counter/a', '3', '--dry-run', '-y'], { node })).err).toContain(
+  expect((await cli(['actors', 'restore', 'Counter'], { node })).err).toContain('--at 15m')
+  expect((await cli(['actors', 'restore', 'Counter/a', '3', '--dry-run', '-y'], { node })).err).toContain(
     'either a record',
   )
 })
 
 test('history, rewind and terminate', async () => {
   const node = await fakeNode()
-  const { out } = await cli(['history', 'Counter/a', '--limit', '7', '--before', '9'], { node })
+  const { out } = await cli(['actors', 'history', 'Counter/a', '--limit', '7', '--before', '9'], { node })
   expect(out.split('\n').map((line) => line.replaceAll(/ +/g, ' '))).toEqual([
     'RECORD TIME WHAT BY BYTES NOTE',
     ' 8 2023-11-14T22:13:20.000Z call increment shop-2 90 whole state',
@@ -235,13 +244,13 @@ test('history, rewind and terminate', async () => {
     'not all could be read: journal 1234 is open at shop-2, which does not answer',
     '',
   ])
-  expect(JSON.parse((await cli(['history', 'Counter/a', '--json'], { node })).out)).toMatchObject({
+  expect(JSON.parse((await cli(['actors', 'history', 'Counter/a', '--json'], { node })).out)).toMatchObject({
     records: [{ record: 8 }, { record: 7 }],
   })
-  expect((await cli(['rewind', 'Counter/a', '8', '-y'], { node })).out).toBe(
+  expect((await cli(['actors', 'restore', 'Counter/a', '8', '-y'], { node })).out).toBe(
     'Counter/a has its state of record 8 again, as record 9\n',
   )
-  await cli(['terminate', 'Counter/a', 'w', '-y'], { node })
+  await cli(['workflows', 'terminate', 'Counter/a', 'w', '-y'], { node })
   expect(node.asked).toEqual([
     'history Counter/a {"limit":7,"before":9}',
     'history Counter/a {"limit":50}',
@@ -254,24 +263,28 @@ test('a peer that is invited to another machine listens, so that the mesh does n
   const node = await fakeNode()
   const members = node.members()
   node.members = () => members.map((member) => ({ ...member, addresses: ['/ip4/192.0.2.7/tcp/4001'] }))
-  expect((await cli(['invite'], { node })).out).toBe(
+  expect((await cli(['members', 'invite'], { node })).out).toBe(
     'MESH_INVITE=mesh2-fake-invite mesh node --listen 0.0.0.0:4001\n',
   )
 })
 
 test('create, leave, invite and reports', async () => {
   const node = await fakeNode()
-  const created = await cli(['create', 'Counter/new', '3', 'x'], { node })
+  const created = await cli(['actors', 'create', 'Counter/new', '3', 'x'], { node })
   expect(created.out).toBe('Counter/new is created\n')
-  expect((await cli(['delete', '--all', 'Old', '--yes'], { node })).out).toBe(
+  expect((await cli(['actors', 'delete', '--all', 'Old', '--yes'], { node })).out).toBe(
     'all actors of the type Old are deleted\n',
   )
-  expect((await cli(['invite'], { node })).out).toBe(
+  expect((await cli(['members', 'invite'], { node })).out).toBe(
     `MESH_INVITE=mesh2-fake-invite mesh node --data-dir ${node.dataDir}-3\n`,
   )
-  expect((await cli(['invite'], { node, env: { npm_command: 'exec' } })).out).toMatch(/ npx mesh node/)
+  expect((await cli(['members', 'invite'], { node, env: { npm_command: 'exec' } })).out).toMatch(
+    / npx mesh node/,
+  )
   const withActors = await fakeNode('/shop/actors.ts')
-  expect((await cli(['invite'], { node: withActors })).out).toContain(' --actors /shop/actors.ts\n')
+  expect((await cli(['members', 'invite'], { node: withActors })).out).toContain(
+    ' --actors /shop/actors.ts\n',
+  )
   expect((await cli(['reports'], { node })).out).toBe('nothing to report: no peer was lost\n')
   node.reports = () => [
     {
@@ -316,7 +329,7 @@ test('a rescue does nothing, and says so, until the loss is accepted', async () 
 
 test('the data directory comes from MESH_DATA_DIR when no flag says otherwise', async () => {
   const node = await fakeNode()
-  expect((await cli(['invite'], { env: { MESH_DATA_DIR: node.dataDir } })).code).toBe(0)
+  expect((await cli(['members', 'invite'], { env: { MESH_DATA_DIR: node.dataDir } })).code).toBe(0)
 })
 
 test('restore without a backup changes nothing', async () => {
@@ -353,16 +366,16 @@ test.each([
   ['members'],
   ['actors'],
   ['reports'],
-  ['invite'],
+  ['members', 'invite'],
   ['leave'],
-  ['create', 'A/a'],
-  ['restart', 'A/a'],
-  ['delete', 'A/a'],
-  ['history', 'A/a'],
+  ['actors', 'create', 'A/a'],
+  ['actors', 'restart', 'A/a'],
+  ['actors', 'delete', 'A/a'],
+  ['actors', 'history', 'A/a'],
   ['backup', 'a.backup'],
-  ['rewind', 'A/a', '3'],
+  ['actors', 'restore', 'A/a', '3'],
   ['restore', 'a.backup', 'A/a'],
-  ['terminate', 'A/a', 'w'],
+  ['workflows', 'terminate', 'A/a', 'w'],
   ['rescue'],
   ['rescue', 'shop-2'],
   ['call', 'A/a', 'm'],
@@ -373,17 +386,22 @@ test.each([
 })
 
 test.each([
-  [['frobnicate'], "unknown command 'frobnicate'"],
-  [['sttus'], 'Did you mean status?'],
+  [['frobnicate'], '"mesh frobnicate" is no command. "mesh --help" lists'],
+  [['sttus'], 'Did you mean "mesh status"?'],
+  [['expel', 'shop-2', '--force'], 'Did you mean "mesh members expel"?'],
+  [['help', 'role'], 'Did you mean "mesh members set-role"?'],
+  [['delete', 'A/a'], 'Did you mean "mesh actors delete" or "mesh kv delete"?'],
+  [['members', 'expell'], 'Did you mean "mesh members expel"?'],
+  [['members', 'list'], '"mesh members --help" lists'],
   [['status', '--colour'], "unknown option '--colour'"],
   [['call', 'A/a'], "missing required argument 'method'"],
   [['call', 'Counter', 'm'], 'write <type>/<name>'],
   [['call', 'A/a', 'm', '{n: 1}'], 'is not valid JSON'],
   [['call', 'A/a', 'm', '--timeout', 'soon'], 'not a duration'],
-  [['delete', 'A/'], 'write <type>/<name>'],
-  [['rewind', 'A/a', '0'], 'is not a record'],
+  [['actors', 'delete', 'A/'], 'write <type>/<name>'],
+  [['actors', 'restore', 'A/a', '0'], 'is not a record'],
   [['restore', 'a.backup', 'a'], 'write <type>/<name>'],
-  [['history', 'A/a', '--limit', 'all'], 'is not a limit'],
+  [['actors', 'history', 'A/a', '--limit', 'all'], 'is not a limit'],
   [['node', '--labels', 'zone'], 'not name=value'],
   [['node', '--listen', 'here'], 'not host:port'],
   [['node', '--listen', '127.0.0.1:70000'], 'not host:port'],
@@ -398,11 +416,15 @@ test.each([
   expect(err).toContain(says)
 })
 
-test('help lists every command and the exit codes, and exits 0', async () => {
+test('the help fits one screen, has all commands and no others, and exits 0', async () => {
   const { code, out } = await cli(['--help'])
   expect(code).toBe(0)
-  for (const { summary } of await loadCommands()) expect(out.replaceAll(/\s+/g, ' ')).toContain(summary)
-  expect(out).toMatch(/Exit codes:\n +0 {2}done/)
+  expect(out).toMatch(/^(.{0,80}\n){1,24}$/)
+  const listed = [...out.matchAll(/^ {2}([\w-]+(?:, [\w-]+)*)/gm)].flatMap(([, names]) => names!.split(', '))
+  expect(listed).toEqual((await loadCommands()).map(nameOf))
+  expect((await cli(['help'])).out).toBe(out)
+  expect((await cli(['help', 'members', 'expel'])).out).toContain('Usage: mesh members expel ')
+  expect(await cli(['kv'])).toMatchObject({ code: 2, err: expect.stringContaining('Usage: mesh kv ') })
   expect((await cli([])).code).toBe(2)
   expect((await cli(['--version'])).out).toMatch(/^\d+\.\d+\.\d+\n$/)
 })
@@ -431,11 +453,11 @@ test('resume says what will start, and asks only if the mesh is paused', async (
 
 test('erase names the peers that have not erased yet', async () => {
   const node = await fakeNode()
-  expect(await cli(['erase'], { node })).toMatchObject({
+  expect(await cli(['actors', 'erase'], { node })).toMatchObject({
     code: 10,
     out: expect.stringContaining('Not erased yet on away.'),
   })
-  expect(await cli(['erase', '--check'], { node })).toMatchObject({
+  expect(await cli(['actors', 'erase', '--check'], { node })).toMatchObject({
     code: 0,
     out: expect.stringContaining('All peers'),
   })

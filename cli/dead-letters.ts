@@ -1,5 +1,6 @@
 // `mesh dead-letters`: lists the sends, alarms and workflows that have failed for good, by cause, and retries or drops them.
 
+import type { Command } from 'commander'
 import type { AnswerOf } from '../node/ops/control/routes.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
@@ -19,50 +20,72 @@ type Group = AnswerOf<'POST /v1/dead-letters/groups'>[number]
 /** The newest letters that are shown of each cause. */
 const EXAMPLES = 2
 
-export const deadLettersCommand: CommandSpec = {
-  usage: 'dead-letters [operation] [ids...]',
-  summary: 'List failed sends, alarms and workflows; retry or drop them.',
-  details: `Operations:
-  retry <ids...>   run them again; one that fails again returns with another ID
-  drop <ids...>    delete them
+const choiceOptions = (command: Command): Command =>
+  command
+    .option('--actor <actor>', 'only those to or from <type>/<name>')
+    .option('--all', 'all of them', false)
+    .option('--like <id>', 'all with the same cause as this one', (text) => parseId(text, '--like'))
 
-A send that later ones have overtaken returns without having run.
-A workflow continues at its failed step.
-Without an operation, it shows each cause with its newest letters; --all or --like list single letters.`,
-  destroys: true,
+const retryCommand: CommandSpec = {
+  usage: 'retry [ids...]',
+  summary: 'Run dead letters again.',
+  details:
+    'One that fails again returns with another ID. A send that later ones have overtaken returns without having run. A workflow continues at its failed step.',
   options: (command) => {
-    command
-      .option('--actor <actor>', 'only those to or from <type>/<name>')
-      .option('--all', 'all of them', false)
-      .option('--like <id>', 'all with the same cause as this one', (text) => parseId(text, '--like'))
-      .option('--force', 'retry: also sends that later ones have overtaken')
+    choiceOptions(command).option('--force', 'also sends that later ones have overtaken')
   },
   async run(run) {
-    const { dataDir, actor, all, like, force } = run.options<Options>()
-    const [how, words = []] = run.args as [string?, string[]?]
-    if (actor !== undefined) parseActor(actor)
-    if (how !== undefined && how !== 'retry' && how !== 'drop')
-      throw new UsageError(`dead-letters: "${how}" is not one of retry, drop`)
-    const choices = [all, like !== undefined, words.length > 0].filter(Boolean).length
-    if (choices > 1 || (how !== undefined && choices === 0))
-      throw new UsageError(
-        'dead-letters takes one of: IDs, as "mesh dead-letters" shows them, --like <id>, --all',
-      )
-    const control = run.services.control(dataDir)
-    const list = (ids: readonly number[]) => control.send('POST /v1/dead-letters', { ids })
-    const groups = words.length > 0 ? [] : await control.send('POST /v1/dead-letters/groups', { actor })
-    if (choices === 0)
-      return printGroups(run, groups, await list(groups.flatMap(({ ids }) => ids.slice(-EXAMPLES))))
-    const ids =
-      words.length > 0 ? words.map((word) => parseId(word, `dead-letters ${how}`)) : idsIn(groups, like)
-    if (how === undefined) return print(run, await list(ids))
-    if (how === 'drop' && ids.length > 0)
-      await confirm(run, `deletes ${count(ids.length, 'dead letter')}, which will never run`)
-    await control.send(`POST /v1/dead-letters/${how}`, { ids, ...(how === 'retry' && { force }) })
-    const done = how === 'retry' ? 'retried' : 'dropped'
-    run.print({ [done]: ids }, () => `${done} ${count(ids.length, 'dead letter')}\n`)
+    const { dataDir, force } = run.options<Options>()
+    const ids = await chosenIds(run)
+    await run.services.control(dataDir).send('POST /v1/dead-letters/retry', { ids, force })
+    run.print({ retried: ids }, () => `retried ${count(ids.length, 'dead letter')}\n`)
     return undefined
   },
+}
+
+const dropCommand: CommandSpec = {
+  usage: 'drop [ids...]',
+  summary: 'Delete dead letters.',
+  destroys: true,
+  options: choiceOptions,
+  async run(run) {
+    const ids = await chosenIds(run)
+    if (ids.length > 0)
+      await confirm(run, `deletes ${count(ids.length, 'dead letter')}, which will never run`)
+    await run.services.control(run.options().dataDir).send('POST /v1/dead-letters/drop', { ids })
+    run.print({ dropped: ids }, () => `dropped ${count(ids.length, 'dead letter')}\n`)
+    return undefined
+  },
+}
+
+export const deadLettersCommand: CommandSpec = {
+  usage: 'dead-letters',
+  summary: 'List the sends, alarms and workflows that have failed for good.',
+  details: 'It shows each cause with its newest letters; --all or --like list single letters.',
+  subcommands: [retryCommand, dropCommand],
+  options: choiceOptions,
+  async run(run) {
+    const { dataDir, all, like } = run.options<Options>()
+    const list = (ids: readonly number[]) =>
+      run.services.control(dataDir).send('POST /v1/dead-letters', { ids })
+    if (all || like !== undefined) return print(run, await list(await chosenIds(run)))
+    const groups = await groupsOf(run)
+    return printGroups(run, groups, await list(groups.flatMap(({ ids }) => ids.slice(-EXAMPLES))))
+  },
+}
+
+function groupsOf(run: Run): Promise<readonly Group[]> {
+  const { dataDir, actor } = run.options<Options>()
+  if (actor !== undefined) parseActor(actor)
+  return run.services.control(dataDir).send('POST /v1/dead-letters/groups', { actor })
+}
+
+async function chosenIds(run: Run): Promise<readonly number[]> {
+  const { all, like } = run.options<Options>()
+  const words = run.args.flat()
+  if ([all, like !== undefined, words.length > 0].filter(Boolean).length !== 1)
+    throw new UsageError('give one of: IDs, as "mesh dead-letters" shows them, --like <id>, --all')
+  return words.length > 0 ? words.map((word) => parseId(word, 'ID')) : idsIn(await groupsOf(run), like)
 }
 
 const parseId = (text: string, what: string): number => parseCount(text, what, 1, Number.MAX_SAFE_INTEGER)

@@ -51,7 +51,7 @@ test.each([
   expect(hasRecentNode({ PATH: folders.join(delimiter) })).toBe(isRecent)
 })
 
-test('"mesh create my-app" points to "mesh init"', async () => {
+test('"mesh actors create my-app" points to "mesh init"', async () => {
   for (const folder of ['my-app', '../my-app'])
-    expect((await cli(['create', folder])).err).toContain(`"mesh init ${folder}"`)
+    expect((await cli(['actors', 'create', folder])).err).toContain(`"mesh init ${folder}"`)
 })

@@ -42,11 +42,11 @@ test('a swap that does not fit changes nothing and exits 1', async () => {
 })
 
 test.each([
-  [['grow', 'x'], 'kv: "grow" is not one of get, put, delete, keys, watch'],
-  [['toString'], 'is not one of'],
-  [['put', 'k'], 'kv put takes <key> <value>'],
-  [['get'], 'kv get takes <key>'],
-  [['keys', 'a', 'b'], 'kv keys takes [prefix]'],
+  [['grow', 'x'], '"mesh kv grow" is no command'],
+  [['toString'], 'is no command'],
+  [['put', 'k'], "missing required argument 'value'"],
+  [['get'], "missing required argument 'key'"],
+  [['keys', 'a', 'b'], 'too many arguments'],
   [['put', 'k', '{'], 'not valid JSON'],
   [['put', 'k', '1', '--if-absent', '--if-version', '1'], 'exclude each other'],
   [['watch', 'k', '--after', '-1'], 'not a whole number'],

@@ -99,7 +99,7 @@ test('at a terminal it says who it is and how to add a peer', async () => {
   expect(run.out()).toContain('shop-1 is up\n')
   expect(run.out()).toContain('peer     …ePeerOne\n')
   expect(run.out()).toContain('address  127.0.0.1:4001\n')
-  expect(run.out()).toContain(`run "mesh invite --data-dir ${node.dataDir}"`)
+  expect(run.out()).toContain(`run "mesh members invite --data-dir ${node.dataDir}"`)
   expect(run.out()).toContain('listens on this machine only')
   await node.close()
 })
@@ -125,7 +125,7 @@ test('messages of the node have their reason, and the place in the app', async (
 test('no invite is written to a log', async () => {
   const plain = await started()
   expect(plain.run.out()).not.toContain('mesh2-fake-invite')
-  expect(plain.run.out()).toContain('mesh invite --data-dir')
+  expect(plain.run.out()).toContain('mesh members invite --data-dir')
   await plain.node.close()
   const json = await started(['--json'], { isTty: true })
   expect(json.run.out()).not.toContain('mesh2-fake-invite')

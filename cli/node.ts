@@ -92,7 +92,10 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
         'found a mesh together once so many peers answer at --join, unless one is there',
         (text) => parseCount(text, '--expect', 1, 1000),
       )
-      .option('--invite-file <file>', 'a file with the invite from `mesh invite`; - is standard input')
+      .option(
+        '--invite-file <file>',
+        'a file with the invite from `mesh members invite`; - is standard input',
+      )
       .addOption(new Option('--invite <invite>').hideHelp().conflicts('inviteFile'))
       .option(
         '--join-timeout <duration>',
@@ -256,7 +259,7 @@ async function inviteOf({ invite, inviteFile }: Options, io: Io, log: NodeLog): 
       ? await io.readLine()
       : readSecret('--invite-file', resolve(io.cwd, inviteFile), log.command)
   if (text.trim() === '') throw new UsageError('--invite-file: the first line of standard input is empty')
-  // The whole command that `mesh invite` prints will do, too.
+  // The whole command that `mesh members invite` prints will do, too.
   return /^MESH_INVITE=(\S+)/.exec(text)?.[1] ?? text
 }
 

@@ -61,7 +61,9 @@ export const restoreCommand: CommandSpec = {
     if (typeof actor !== 'string') return restoreAll(run)
     const { at, timeline, takeOver, encryptionKeyFile } = run.options<Options>()
     if (at !== undefined)
-      throw new UsageError(`to take one actor back to a time, use "mesh rewind ${quote(actor)} --at <time>"`)
+      throw new UsageError(
+        `to take one actor back to a time, use "mesh actors restore ${quote(actor)} --at <time>"`,
+      )
     if (timeline !== undefined || takeOver)
       throw new UsageError('--timeline and --take-over are for a whole mesh. Leave them out, or the actor')
     if (encryptionKeyFile !== undefined)
@@ -109,7 +111,7 @@ function restoredText(restored: RestoreOutcome, address: string, options: Option
     `${dataDir} is a new mesh with ${count(restored.actors, 'actor')}, as of ${iso(restored.at)}.\n`,
     earlierText(restored, options.at),
     `Start its first peer with\n  ${start} --actors <module>${takeOver ? ` --archive ${quote(address)}` : ''}\n`,
-    'and invite the others with "mesh invite", or give them the mesh.secret of that directory.\n',
+    'and invite the others with "mesh members invite", or give them the mesh.secret of that directory.\n',
     'It is paused: no alarm, job, workflow, consumer or daemon runs until "mesh resume".\n',
     isFile ? '' : wrap(ofArchive),
   ].join('')

@@ -1,11 +1,13 @@
-// `mesh workflows`: counts the open workflows of all actors, and lists the oldest.
+// `mesh workflows`: counts the open workflows of all actors, and lists the oldest. `terminate` removes one.
 
 import { LARGEST_PAGE } from '../node/api/actor-list.ts'
 import type { OpenWorkflow, WorkflowPage } from '../node/api/workflow-types.ts'
-import type { CommandSpec, CommonOptions } from './helpers/command.ts'
+import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
+import { confirm } from './helpers/confirm.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { duration, table, wrap } from './helpers/output.ts'
 import { parseCount } from './helpers/parse.ts'
+import { findActor } from './helpers/peers.ts'
 
 interface Options extends CommonOptions {
   readonly type?: string
@@ -14,10 +16,28 @@ interface Options extends CommonOptions {
   readonly limit: number
 }
 
+const terminateCommand: CommandSpec = {
+  usage: 'terminate <actor> <workflow>',
+  summary: 'End a workflow at once, without undoing anything.',
+  details:
+    '<actor> is <type>/<name>, and "mesh explain" shows the IDs of its workflows. Running steps get their signal. No catch or finally runs.',
+  destroys: true,
+  async run(run) {
+    const { type, name } = await findActor(run, argument(run, 0))
+    const id = argument(run, 1)
+    const what = `the workflow "${id}" of ${type}/${name}`
+    await confirm(run, `ends ${what} without undoing its steps`)
+    await run.services.control(run.options().dataDir).send('POST /v1/terminate', { type, name, id })
+    run.print({ terminated: id }, () => `${what} is terminated\n`)
+    return undefined
+  },
+}
+
 export const workflowsCommand: CommandSpec = {
   usage: 'workflows',
   summary: 'Count the open workflows, and list the oldest.',
   details: 'It wakes no actor. Failed workflows are among the dead letters.',
+  subcommands: [terminateCommand],
   options: (command) => {
     command
       .option('--type <type>', 'list only those of this type')

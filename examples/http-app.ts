@@ -3,7 +3,7 @@
 // It has no logins and no limits, so it listens on loopback. For the public, use a gateway (docs/guide/gateway.md).
 //
 //   DATA_DIR=./a PORT=8001 node examples/http-app.ts
-//   DATA_DIR=./b PORT=8002 INVITE="$(mesh invite --data-dir ./a --json | …)" node examples/http-app.ts
+//   DATA_DIR=./b PORT=8002 INVITE="$(mesh members invite --data-dir ./a --json | …)" node examples/http-app.ts
 //
 //   curl -X POST localhost:8001/carts/42 -d '{"sku":"A1","n":2}'
 //   curl localhost:8002/carts/42
@@ -66,7 +66,7 @@ export async function main(env: NodeJS.ProcessEnv): Promise<void> {
     dataDir: env['DATA_DIR'] ?? './mesh-data',
     actors: { Cart },
     keep: true, // each instance is a server, and keeps copies
-    control: true, // for `mesh status`, `mesh invite`, … beside the app
+    control: true, // for `mesh status`, `mesh members invite`, … beside the app
     ...(env['INVITE'] !== undefined && { invite: env['INVITE'] }),
   })
   const server = createApp(node)

@@ -90,7 +90,7 @@ test.skipIf(CHROMIUM === undefined)(
     onTestFinished(first.kill)
     await page.goto(await first.address())
     await vote('salad', 'salad: 1')
-    const invite = /mesh2-\S+/.exec(await run(next('mesh invite')))![0]
+    const invite = /mesh2-\S+/.exec(await run(next('mesh members invite')))![0]
     const joining = next('MESH_INVITE').replace('mesh2-…', invite)
     const others = ['second', 'third'].map((name) => {
       for (const file of ['dist', 'poll.ts', 'server.ts'])

@@ -67,7 +67,9 @@ test('five copies stay five until a person removes the absent peers, as the stat
   const at = await withData(5)
   for (const id of [D, E]) await stop(at, id)
   await at.mesh.clock.run(3 * FORGET_MS)
-  expect(risksOf(at.live[0]!.driver)).toMatchObject([{ text: expect.stringContaining('"mesh remove"') }])
+  expect(risksOf(at.live[0]!.driver)).toMatchObject([
+    { text: expect.stringContaining('"mesh members remove"') },
+  ])
   await remove(at, D)
   await at.mesh.clock.run(3000)
   expect([risksOf(at.live[0]!.driver), at.registry().copies]).toEqual([[], 3])

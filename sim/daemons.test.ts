@@ -204,7 +204,7 @@ test('only force deletes a daemon whose peer is away, because its last sends wou
   const runtime = at.runtimes.get(at.head)!
   await at.mesh.await(runtime.call('Ledger', id, 'add', ['kept']))
   await lose(at, id)
-  await expect(at.mesh.await(runtime.delete('Ledger', id))).rejects.toThrow('mesh delete --force')
+  await expect(at.mesh.await(runtime.delete('Ledger', id))).rejects.toThrow('mesh actors delete --force')
   expect(runtime.daemons(Agent)).toContain(id)
   await at.mesh.await(runtime.delete('Ledger', id, { force: true }))
   expect(runtime.daemons(Agent)).not.toContain(id)

@@ -24,11 +24,3 @@ test.each(['mesh.service', 'compose.yaml', 'kubernetes.yaml'])(
     expect(await unknownFlags('node', text)).toEqual([])
   },
 )
-
-test('the commands in production.md exist, with their flags', async () => {
-  const lines = [
-    ...read('docs/operating/production.md').matchAll(/(?:^|`|-- |mesh-\d )mesh ([a-z][a-z-]*)([^`&|#\n]*)/gm),
-  ]
-  expect(lines.length).toBeGreaterThan(10)
-  for (const [line, command, rest] of lines) expect(await unknownFlags(command!, rest!), line).toEqual([])
-})

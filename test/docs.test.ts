@@ -7,7 +7,8 @@ import { expect, test } from 'vitest'
 import { contentsOf } from '../build/contents.ts'
 import { sitePages } from '../build/site-pages.ts'
 import { loadCommands } from '../cli/commands.ts'
-import { EXIT_CODE_TABLE } from '../cli/helpers/exit-codes.ts'
+import { nameOf } from '../cli/helpers/command.ts'
+import { EXIT } from '../cli/helpers/exit-codes.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
@@ -110,6 +111,11 @@ test('from-ray.md has no empty cell, and a test in every row', () => {
 
 test('cli.md has every command and every exit code', async () => {
   const text = read('docs/reference/cli.md')
-  for (const { usage } of await loadCommands()) expect(text).toContain(`\n### \`mesh ${usage.split(' ')[0]}`)
-  for (const [code] of EXIT_CODE_TABLE) expect(text).toContain(`\n| ${code} |`)
+  for (const spec of await loadCommands()) {
+    expect(text).toContain(`\n### \`mesh ${nameOf(spec)}`)
+    // The testnet's are in a table.
+    for (const each of nameOf(spec) === 'testnet' ? [] : (spec.subcommands ?? []))
+      expect(text).toContain(`mesh ${nameOf(spec)} ${nameOf(each)}`)
+  }
+  for (const code of Object.values(EXIT)) expect(text).toContain(`\n| ${code} |`)
 })

@@ -94,7 +94,9 @@ class Subject {
     const founder = this.#start(meshNode(dataDir))
     await founder.says('is up')
     const invite = async (): Promise<string> => {
-      const line = await this.#start([MESH, 'invite', '--json', '--data-dir', dataDir]).says('"invite"')
+      const line = await this.#start([MESH, 'members', 'invite', '--json', '--data-dir', dataDir]).says(
+        '"invite"',
+      )
       return /"invite": ?"(.+?)"/.exec(line)![1]!
     }
     const joiners = new Map([

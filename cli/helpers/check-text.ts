@@ -17,7 +17,7 @@ const WORDS: Readonly<Record<Finding['kind'], (finding: Finding) => readonly [st
   declaration: () => ['no peer would start with it'],
   class: ({ count, subject }) => [
     `the release has no class for ${counted(count, 'actor')}`,
-    `Give a renamed class its old name: actors: { ${subject}: NewClass }. If other peers have the class, name the types of this module with --type. Otherwise keep the class, or remove it on purpose and run "mesh delete --all ${subject}".`,
+    `Give a renamed class its old name: actors: { ${subject}: NewClass }. If other peers have the class, name the types of this module with --type. Otherwise keep the class, or remove it on purpose and run "mesh actors delete --all ${subject}".`,
   ],
   state: ({ count }) => [`${counted(count, 'state')} would fail`, REPAIR],
   index: ({ count }) => [`the function fails for ${counted(count, 'actor')}`, REPAIR],

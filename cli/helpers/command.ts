@@ -1,4 +1,4 @@
-// The form of a command. Each has its own file, and an entry in the table in commands.ts.
+// The form of a command. Each is in the table in commands.ts, or among the `subcommands` of one that is.
 
 import type { Command } from 'commander'
 import type { ExitCode } from './exit-codes.ts'
@@ -18,19 +18,19 @@ export interface CommandSpec {
   /** The name and its arguments, as commander reads them: `call <actor> <method> [args...]`. */
   readonly usage: string
   readonly summary: string
-  /** Its heading in the help. */
-  readonly group?: string
   /** The command can destroy data. So it has the option --yes, and calls `confirm` first. */
   readonly destroys?: true
   /** Additional text for `mesh help <command>`. */
   readonly details?: string
-  /** `mesh <command> <subcommand>`. Without a subcommand, `run` is called. */
+  /** `mesh <command> <subcommand>`. Without a subcommand, `run` is called, or the help is shown. */
   readonly subcommands?: readonly CommandSpec[]
   /** Adds the command's own options. */
   options?(command: Command): void
   /** Resolves with the exit code; undefined means 0. Errors become one line and a code (errors.ts, exit-codes.ts). */
-  run(run: Run): Promise<ExitCode | undefined>
+  run?(run: Run): Promise<ExitCode | undefined>
 }
+
+export const nameOf = ({ usage }: CommandSpec): string => usage.split(' ')[0]!
 
 /** One run of a command. */
 export interface Run {

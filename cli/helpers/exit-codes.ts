@@ -84,24 +84,3 @@ const BY_ERROR_CODE: ReadonlyMap<string, ExitCode> = new Map(
 /** Finds the code for an error. `thrown`: a method threw it, and its code has no meaning for the mesh. */
 export const exitCodeOf = (errorCode: string, thrown = false): ExitCode =>
   thrown ? EXIT.failed : (BY_ERROR_CODE.get(errorCode) ?? EXIT.failed)
-
-/** The table in `mesh help`. */
-export const EXIT_CODE_TABLE: readonly (readonly [ExitCode, string])[] = [
-  [EXIT.ok, 'done'],
-  [EXIT.failed, 'the operation failed'],
-  [EXIT.usage, 'wrong flag, argument or value'],
-  [EXIT.notRunning, 'no node runs in the data directory (no testnet is up), or it does not answer'],
-  [EXIT.dataDirectory, 'the data directory is in use, a copy, unreadable, or of another mesh'],
-  [EXIT.refused, 'the mesh refused this peer: wrong secret or key, or another version'],
-  [EXIT.listen, 'the address to listen on cannot be used'],
-  [EXIT.join, 'a first join took longer than --join-timeout'],
-  [EXIT.actorsModule, 'the actors module does not load'],
-  [EXIT.nodeTooOld, 'Node is too old'],
-  [EXIT.unavailable, 'not available now (no majority, no host, time-out): try again later'],
-  [EXIT.notHandedOver, 'the peer has stopped, but its hand-over did not finish'],
-  [EXIT.notFound, 'the actor does not exist, and this command does not create it'],
-  [EXIT.cursorExpired, 'the cursor has expired: export again without --after'],
-  [EXIT.taken, 'another actor has that unique value'],
-  [EXIT.unfit, 'the check has found problems with the release'],
-  [EXIT.interrupted, 'interrupted'],
-]

@@ -1,4 +1,4 @@
-// A migration in words, for `mesh migrate`, `mesh status` and `mesh wait`.
+// A migration in words, for `mesh actors migrate`, `mesh status` and `mesh wait`.
 
 import type { MigrationStatus } from '../../mesh/registry/migrations.ts'
 import { count } from './output.ts'

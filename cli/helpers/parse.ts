@@ -58,7 +58,7 @@ export function parseAddress(text: string, flag: '--listen' | '--join'): string 
 export function parseRecord(text: string, what = 'a record'): number {
   const record = Number(text)
   if (/^\d+$/.test(text) && Number.isSafeInteger(record) && record > 0) return record
-  throw new UsageError(`"${text}" is not ${what}; write a number from 1, as mesh history shows them`)
+  throw new UsageError(`"${text}" is not ${what}; write a number from 1, as mesh actors history shows them`)
 }
 
 /** `<type>/<name>`; the name may contain further slashes. */

@@ -4,8 +4,10 @@ import { readFileSync } from 'node:fs'
 import { Command, CommanderError } from 'commander'
 import { PACKAGE_ROOT } from '../../node/entries.ts'
 import type { CommandSpec, CommonOptions, Run } from './command.ts'
-import { EXIT, EXIT_CODE_TABLE, type ExitCode } from './exit-codes.ts'
+import { EXIT, type ExitCode } from './exit-codes.ts'
 import type { Io, Services } from './io.ts'
+import { overview } from './overview.ts'
+import { refuseUnknownCommand } from './unknown-command.ts'
 
 /** `dataDir` is the default of --data-dir. Rejects with what the command throws. */
 export async function parseAndRun(
@@ -13,19 +15,22 @@ export async function parseAndRun(
   specs: readonly CommandSpec[],
   { io, services, dataDir }: { readonly io: Io; readonly services: Services; readonly dataDir: string },
 ): Promise<ExitCode> {
+  const words = argv[0] === 'help' ? [...argv.slice(1), '--help'] : [...argv]
+  refuseUnknownCommand(words, specs)
   let exitCode: ExitCode = EXIT.ok
   const program = newProgram(io)
+  program.helpInformation = () => overview(specs)
   for (const spec of specs) {
     addCommand(program, spec, dataDir, async (spec, command) => {
       const given = { ...command.opts<CommonOptions>(), ...givenBefore(command) }
       const options = <Options>() => given as Options
       const print: Run['print'] = (value, text) =>
         io.out(given.json ? `${JSON.stringify(value, null, 2)}\n` : text())
-      exitCode = (await spec.run({ args: command.processedArgs, options, io, services, print })) ?? EXIT.ok
+      exitCode = (await spec.run?.({ args: command.processedArgs, options, io, services, print })) ?? EXIT.ok
     })
   }
   try {
-    await program.parseAsync([...argv], { from: 'user' })
+    await program.parseAsync(words, { from: 'user' })
     return exitCode
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error
@@ -34,7 +39,7 @@ export async function parseAndRun(
   }
 }
 
-/** Options before the name of a subcommand count, too. Otherwise `mesh invite --data-dir a list` would ask another peer. */
+/** Options before the name of a subcommand count, too. Otherwise `mesh members --data-dir a invite` would ask another peer. */
 function givenBefore({ parent }: Command): Partial<CommonOptions> {
   const given = Object.entries(parent!.opts()).filter(
     ([name]) => parent!.getOptionValueSource(name) === 'cli',
@@ -44,13 +49,9 @@ function givenBefore({ parent }: Command): Partial<CommonOptions> {
 
 function newProgram(io: Io): Command {
   return new Command('mesh')
-    .description('Actors that outlive the machine they run on: an embedded peer-to-peer mesh.')
     .version(version(), '--version')
     .enablePositionalOptions()
     .exitOverride()
-    .configureHelp({ subcommandTerm: (command) => command.name() })
-    .commandsGroup('More:')
-    .helpCommand('help [command]', 'Show the arguments and options of a command.')
     .configureOutput({
       writeOut: (text) => io.out(text),
       writeErr: (text) => io.err(text),
@@ -62,10 +63,6 @@ function newProgram(io: Io): Command {
             .replace(/\s*\n\s*/g, ' ')}\n`,
         ),
     })
-    .addHelpText(
-      'after',
-      `\nExit codes:\n${EXIT_CODE_TABLE.map(([code, text]) => `  ${String(code).padStart(3)}  ${text}\n`).join('')}`,
-    )
 }
 
 function addCommand(
@@ -76,6 +73,8 @@ function addCommand(
 ): void {
   const command = parent
     .command(spec.usage)
+    .helpCommand(false)
+    .configureHelp({ subcommandTerm: (each) => each.name() })
     .summary(spec.summary)
     .description(spec.details === undefined ? spec.summary : `${spec.summary}\n\n${spec.details}`)
     .option('--data-dir <dir>', "the peer's data directory; also MESH_DATA_DIR", dataDir)
@@ -83,11 +82,10 @@ function addCommand(
     .option('--verbose', 'say more, with stack traces of errors', false)
   spec.options?.(command)
   if (spec.destroys) command.option('-y, --yes', 'do not ask before data is destroyed', false)
-  if (spec.group !== undefined) command.helpGroup(`${spec.group}:`)
   // Options after the name of a subcommand belong to the subcommand.
   if (spec.subcommands !== undefined) command.enablePositionalOptions()
   for (const each of spec.subcommands ?? []) addCommand(command, each, dataDir, action)
-  command.action(() => action(spec, command))
+  if (spec.run !== undefined) command.action(() => action(spec, command))
 }
 
 const version = (): string => JSON.parse(readFileSync(new URL('package.json', PACKAGE_ROOT), 'utf8')).version

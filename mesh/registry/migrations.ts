@@ -162,7 +162,7 @@ export interface MigrationStatus {
   readonly type: string
   /** The version that the states are to have. */
   readonly version: number
-  /** True if that is an older one, which `mesh migrate --to` has asked for. */
+  /** True if that is an older one, which `mesh actors migrate --to` has asked for. */
   readonly isDowngrade: boolean
   /**
    * `waiting`: hosts with an older class still have actors of the type. `done`: every state has that version and all fields.

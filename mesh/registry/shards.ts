@@ -51,7 +51,7 @@ export function whyClassesConflict(
 ): string | undefined {
   for (const [type, { layout }] of Object.entries(capabilities))
     if (shardsOfType(state, type).some((shard) => !fitsLayout(state, shard, layout)))
-      return `the actors of the type ${type} have their shards in this mesh, so a class that adds resources, spread, apartFrom or daemon needs another actorName. If you need none of these actors, or all are deleted: start all hosts without the class, run "mesh delete --all ${type}" or node.deleteType, and then add the new class`
+      return `the actors of the type ${type} have their shards in this mesh, so a class that adds resources, spread, apartFrom or daemon needs another actorName. If you need none of these actors, or all are deleted: start all hosts without the class, run "mesh actors delete --all ${type}" or node.deleteType, and then add the new class`
   return undefined
 }
 

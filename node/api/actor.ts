@@ -224,11 +224,11 @@ export interface ActorClass<A extends AnyActor = AnyActor> {
    * not a promise. `args` are the stored arguments of the constructor: what is in that list afterwards is stored in their place.
    *
    * The mesh converts every state once, in the background or before its next call. While this method is missing or throws,
-   * that one actor waits with its old state, and `mesh migrate` says why.
+   * that one actor waits with its old state, and `mesh actors migrate` says why.
    */
   // biome-ignore lint/suspicious/noExplicitAny: it was a state of whatever the class was then
   migrate?(state: any, fromVersion: number, args: any[]): object
-  /** The reverse of `migrate`, for a rollback: `mesh migrate <type> --to <version>` runs it on every state. */
+  /** The reverse of `migrate`, for a rollback: `mesh actors migrate <type> --to <version>` runs it on every state. */
   // biome-ignore lint/suspicious/noExplicitAny: as above
   downgrade?(state: any, toVersion: number, args: any[]): object
   /**

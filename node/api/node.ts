@@ -98,7 +98,7 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
    * does not wait.
    */
   readonly joinTimeoutMs?: number
-  /** From `mesh invite`. It makes this peer a member; later starts with the same directory do not need it. */
+  /** From `mesh members invite`. It makes this peer a member; later starts with the same directory do not need it. */
   readonly invite?: string
   /**
    * The mesh's secret, with which any number of peers can join until it is changed. Default: the one in the data

@@ -314,7 +314,7 @@ export class Tenancy {
       return void (await handOver(peer))
     }
     await peer.closed
-    // `mesh leave` and `mesh remove` mean the member. After a failure, another process may do better.
+    // `mesh leave` and `mesh members remove` mean the member. After a failure, another process may do better.
     if (this.#end === undefined && !peer.failure) holder.announceEnd('member')
     this.#end ??= 'close'
   }

@@ -462,7 +462,7 @@ test('a class that does not fit its shards fails a restart, and the advice works
   const changed = { dataDir: first.dataDir, actors: { Counter: Spread } }
   await first.actor(Counter, 'x').increment(1)
   await first.close()
-  expect((await fails(changed)).message).toContain('mesh delete --all Counter')
+  expect((await fails(changed)).message).toContain('mesh actors delete --all Counter')
   const bare = await start({ ...changed, actors: {} })
   await vi.waitFor(() => bare.deleteType('Counter'), 10_000)
   await bare.close()

@@ -101,7 +101,7 @@ export function planJoining(
   const secret = invite ? undefined : (given ?? stored ?? (toJoin ? undefined : createSecret()))
   if (!secret && !(invite && toJoin))
     throw new BadInputError(
-      'joining needs the secret of the mesh. Use an invite ("mesh invite" on an admin prints one), or give the secret',
+      'joining needs the secret of the mesh. Use an invite ("mesh members invite" on an admin prints one), or give the secret',
     )
   credentials.clear()
   credentials.give(secret, invite)

@@ -90,7 +90,7 @@ test('explains what a busy actor waits for, and names the call to end', async ()
     /^Cart\/bob is busy: ask has been running for \d s, called by test\. It waits for an answer from Cart\/ada\.$/,
   )
   expect(sentences[1]).toMatch(/^Cart\/ada is busy: ship has been running for \d s/)
-  expect(advice[0]).toContain('mesh restart --force Cart/ada')
+  expect(advice[0]).toContain('mesh actors restart --force Cart/ada')
 
   await mesh.node.deleteActor('Cart', 'ada', { force: true, keepName: true })
   await mesh.settle()

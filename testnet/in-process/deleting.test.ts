@@ -87,7 +87,7 @@ test('an emptied type without a class is reported, and the advice lets an erasur
   await node.deleteActor(User, 'a')
   for (const peer of mesh.peers) await mesh.restart(peer, { actors: {} })
   await mesh.advance('1 minute')
-  expect(node.status().warnings).toEqual([expect.stringContaining('mesh delete --all User')])
+  expect(node.status().warnings).toEqual([expect.stringContaining('mesh actors delete --all User')])
   await node.deleteType('User')
   expect(node.status()).toMatchObject({ countsComplete: true, warnings: [] })
   expect(await node.erase()).toMatchObject({ done: true })

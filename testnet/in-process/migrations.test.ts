@@ -168,7 +168,7 @@ describe.each([1, 3])('on %i peers', (peers) => {
     await call(5, 'pay', 100)
     const [status] = await Promise.all([mesh.node.migrate('Account', { to: 0 }), call(6, 'pay', 100)])
     expect(status).toMatchObject({ isDowngrade: true, phase: 'failed', unfit: [{ actor: 'Account/13' }] })
-    await expect(call(7, 'pay', 1)).rejects.toThrow('mesh migrate Account --to 1')
+    await expect(call(7, 'pay', 1)).rejects.toThrow('mesh actors migrate Account --to 1')
     expect(await emails().get('5@x')).toMatchObject({ name: '5' })
     await mesh.crash(...mesh.peers)
     await Promise.all(mesh.peers.map((peer) => mesh.restart(peer, { actors: { Account: First } })))

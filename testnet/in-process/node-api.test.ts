@@ -127,7 +127,7 @@ test('the actors of a type can be deleted together once its class is gone, and d
   await mesh.deploy({ actors: {} })
   await mesh.advance('1 minute')
   expect(node.status().warnings).toEqual([expect.stringMatching(/^4 Counter actors wait for/)])
-  await expect(node.deleteActor('Counter', 'a')).rejects.toThrow('mesh delete --all Counter')
+  await expect(node.deleteActor('Counter', 'a')).rejects.toThrow('mesh actors delete --all Counter')
   await node.deleteType('Counter')
   expect(node.status()).toMatchObject({ actorsTotal: 0, warnings: [] })
   await mesh.restart(0, { actors: { Counter } })

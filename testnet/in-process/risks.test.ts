@@ -62,7 +62,7 @@ test('five peers are at risk only after the second loss', async () => {
   expect(risksAt(mesh, [0, 1, 2, 3])).toEqual([])
   await mesh.crash(3)
   expect(risksAt(mesh, [0, 1, 2])).toEqual([
-    expect.stringMatching(/would stop the registry: peer-3 and peer-4 are lost.*"mesh remove"/),
+    expect.stringMatching(/would stop the registry: peer-3 and peer-4 are lost.*"mesh members remove"/),
   ])
 })
 

@@ -56,7 +56,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} states of {{ $labels.actor_mesh_actor_type }} cannot be converted."
-          description: Only their own actors wait. "mesh migrate {{ $labels.actor_mesh_actor_type }}" lists them.
+          description: Only their own actors wait. "mesh actors migrate {{ $labels.actor_mesh_actor_type }}" lists them.
 
       - alert: ActorMeshMigrationStands
         expr: actor_mesh_migration_progress < 1 and changes(actor_mesh_migration_progress[30m]) == 0

@@ -23,7 +23,7 @@ export function afterFailure(
 }
 
 export const adviceForHalted = (key: ActorKey): string =>
-  `Its state is kept: "mesh restart ${key}" or node.restartActor starts it again, and "mesh delete ${key}" or node.deleteActor discards it`
+  `Its state is kept: "mesh actors restart ${key}" or node.restartActor starts it again, and "mesh actors delete ${key}" or node.deleteActor discards it`
 
 export const adviceForUnfit = (key: ActorKey): string =>
   `Its state is kept. Deploy a class that can convert it, or repair it: "mesh export ${key} > state.jsonl", edit that file, and "mesh import --replace ${typeOfActor(key)} state.jsonl"`
@@ -38,4 +38,4 @@ export const forgiven = (health: Health): Health => ({ ...health, failures: 0, h
 
 /** [bug-halts-one-actor]. It lacks the error, which can contain parts of an encrypted state. */
 export const haltedByBug = (key: ActorKey, peer: string): string =>
-  `it is halted by a bug in actor-mesh. Please report the error in the log of ${peer}. Its state is kept: "mesh restart ${key}" tries again, and so does a restart of that peer`
+  `it is halted by a bug in actor-mesh. Please report the error in the log of ${peer}. Its state is kept: "mesh actors restart ${key}" tries again, and so does a restart of that peer`

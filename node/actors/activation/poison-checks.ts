@@ -345,7 +345,7 @@ export class PoisonChecks {
 /** An explanation for people, with what to do. */
 export function quarantineReason({ key }: Pick<ActorEntry, 'key'>, { method }: Work): string {
   const what = method === '' ? `the start of ${key}` : `${key}.${method} with these arguments`
-  return `${what} is quarantined: it has ended its peer, or was running at crash after crash. Unless those had another cause, look for an endless loop, process.exit, a full heap or a crash of native code in it. It may run again after a pause, or at once after \`mesh restart ${key}\``
+  return `${what} is quarantined: it has ended its peer, or was running at crash after crash. Unless those had another cause, look for an endless loop, process.exit, a full heap or a crash of native code in it. It may run again after a pause, or at once after \`mesh actors restart ${key}\``
 }
 
 export const quarantinedError = (entry: ActorEntry, work: Work): QuarantinedError =>

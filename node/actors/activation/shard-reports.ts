@@ -48,7 +48,7 @@ type Place = Pick<ActorEntry, 'key' | 'epoch'>
 export class TakenBack extends MeshUnavailableError {
   constructor(type: string, version: number) {
     super(
-      `the states of ${type} were taken back to an older version. Start a host with that release, or undo it with "mesh migrate ${type} --to ${version}"`,
+      `the states of ${type} were taken back to an older version. Start a host with that release, or undo it with "mesh actors migrate ${type} --to ${version}"`,
       { executed: 'no' },
     )
   }

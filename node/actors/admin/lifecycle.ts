@@ -49,7 +49,7 @@ export async function adminCall(
     if (shard.owner === null && method === DELETE && !keepName && !isHashed(shard.key)) {
       if (shard.segments.length > 0 && !force)
         throw new MeshUnavailableError(
-          `${key} has no host that could deliver its last sends and write its tombstone. Start one, or give up those sends and the answers for repeats: "mesh delete --force ${key}" or { force: true }`,
+          `${key} has no host that could deliver its last sends and write its tombstone. Start one, or give up those sends and the answers for repeats: "mesh actors delete --force ${key}" or { force: true }`,
           { executed: 'no' },
         )
       await deadLetters.erase(key) // First, because nothing would repeat it after a crash.
@@ -61,7 +61,7 @@ export async function adminCall(
     }
     if (hostsOf(mesh.registry!, target.type).length === 0)
       throw new BadInputError(
-        `no host has the class of ${key}. Start one that has it, or delete all actors of the type with "mesh delete --all ${target.type}" or node.deleteType`,
+        `no host has the class of ${key}. Start one that has it, or delete all actors of the type with "mesh actors delete --all ${target.type}" or node.deleteType`,
       )
   }
   const call = (): Promise<unknown> =>
@@ -89,7 +89,7 @@ export async function deleteType(mesh: MeshHandle, deadLetters: DeadLetters, typ
   const hosts = hostsOf(mesh.registry!, type)
   if (hosts.length > 0)
     throw new BadInputError(
-      `the class ${type} is still on ${hosts.join(', ')}. Start them without it, or "mesh remove" those that are gone for good`,
+      `the class ${type} is still on ${hosts.join(', ')}. Start them without it, or "mesh members remove" those that are gone for good`,
     )
   const shards = [...mesh.registry!.shards.values()].filter(({ key }) => typeOfActor(key) === type)
   if (shards.length === 0) throw new BadInputError(`there are no actors of the type ${type}`)

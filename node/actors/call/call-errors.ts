@@ -111,7 +111,7 @@ export const killedForGood = (key: ActorKey): ActorDiedError =>
 
 export const wasStopped = (key: ActorKey): ActorDiedError =>
   new ActorDiedError(
-    `${key} was stopped. It will not come back by itself. Create it again to start afresh: "mesh create ${key}" or node.createActor`,
+    `${key} was stopped. It will not come back by itself. Create it again to start afresh: "mesh actors create ${key}" or node.createActor`,
     { executed: 'unknown' },
   )
 

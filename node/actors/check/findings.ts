@@ -73,7 +73,7 @@ export interface CheckReport {
 export const unendedMigration = (type: string, version: number): Problem => ({
   kind: 'migration',
   subject: type,
-  why: `its migration to the present shape of version ${version} has not ended, so migrate would meet states that lack fields. Wait for its end with "mesh migrate ${type}", and then check again, or make a new backup`,
+  why: `its migration to the present shape of version ${version} has not ended, so migrate would meet states that lack fields. Wait for its end with "mesh actors migrate ${type}", and then check again, or make a new backup`,
 })
 
 interface IndexTally {

@@ -105,7 +105,7 @@ export function readerOf(
       if (skipped !== undefined)
         parts.logger.warn(
           { actor: skipped.actor, skipped: items.length - usable.length },
-          `the changes of ${type} go on without states that cannot be converted. Each comes when it is repaired: "mesh migrate ${type}" lists them`,
+          `the changes of ${type} go on without states that cannot be converted. Each comes when it is repaired: "mesh actors migrate ${type}" lists them`,
         )
       yield usable
     }

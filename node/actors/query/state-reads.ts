@@ -158,7 +158,7 @@ const unusable = (actor: ActorKey, why: string): Error =>
 
 /** Throws for a newer state that its host does not try to take back, because all others are like that, too. */
 function whyUnfit(actor: ActorKey, { version, unfit }: Content, own: TypeInfo): string | undefined {
-  if (version <= own.version) return unfit && `${unfit}. "mesh migrate ${own.name}" says what to do`
+  if (version <= own.version) return unfit && `${unfit}. "mesh actors migrate ${own.name}" says what to do`
   const advice = 'Read it at a peer with the newer class'
   if (unfit !== undefined) return `${unfit}. ${advice}`
   throw unusable(

@@ -33,7 +33,7 @@ export type RefusalCode =
   | 'INVITE_EXPIRED'
   | 'INVITE_WITHDRAWN'
 
-const NEW_INVITE = 'run "mesh invite" on an admin of the mesh for a new one'
+const NEW_INVITE = 'run "mesh members invite" on an admin of the mesh for a new one'
 
 /** One sentence per refusal, the same on both sides. */
 export const refusalText: Readonly<Record<RefusalCode, string>> = {

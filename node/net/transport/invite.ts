@@ -69,7 +69,7 @@ export const idOfInvite = (text: string): string | undefined => /^\s*mesh2-([0-9
 const bad = (why: string): TransportError =>
   new TransportError(
     'BAD_INVITE',
-    `this is not a usable invite: ${why}; run "mesh invite" on an admin of the mesh and copy all of it`,
+    `this is not a usable invite: ${why}; run "mesh members invite" on an admin of the mesh and copy all of it`,
   )
 
 /** Throws only BAD_INVITE, which says what is wrong. Ignores spaces and line breaks from copying. */

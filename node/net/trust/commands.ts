@@ -44,7 +44,7 @@ export async function checkAdmin(driver: MeshDriver, what: string): Promise<void
   const remedy =
     runningAs(driver.registry!, 'admin').length > 0
       ? ''
-      : `. No admin is running. If none will return, start this peer with the secret of the mesh (--secret-file), or run "mesh role ${name} admin" on most of the hosts`
+      : `. No admin is running. If none will return, start this peer with the secret of the mesh (--secret-file), or run "mesh members set-role ${name} admin" on most of the hosts`
   throw new RoleTooLowError(whyNotAllowed(what, ADMINS, name, role) + remedy)
 }
 

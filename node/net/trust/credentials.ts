@@ -222,5 +222,5 @@ export function copyToUse(
 export const lostSecret = (file: string): DataDirectoryError =>
   new DataDirectoryError(
     'DATA_DIR_UNREADABLE',
-    `${file} is damaged. Put a copy back, or move it away: a member does not need the secret, and "mesh rotate-secret" makes a new one`,
+    `${file} is damaged. Put a copy back, or move it away: a member does not need the secret, and "mesh members rotate-secret" makes a new one`,
   )

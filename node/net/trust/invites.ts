@@ -79,6 +79,6 @@ export async function withdrawInvite({ driver }: TrustParts, invite: string): Pr
   await checkAdmin(driver, 'withdrawing an invite')
   // The text is left out of the message, because it may be an invite.
   if (!driver.registry?.access.invites.some((each) => each.id === id))
-    throw new BadInputError('the mesh has no such invite. "mesh invite list" lists them with their IDs')
+    throw new BadInputError('the mesh has no such invite. "mesh members invites" lists them with their IDs')
   await commit(driver, { kind: 'withdraw', id })
 }

@@ -114,7 +114,7 @@ export async function changeRole(parts: TrustParts, target: string, role: Role):
 function newSecretAgainst({ driver, authorizer }: TrustParts, peer: PeerId): { readonly key?: string } {
   if (peer === driver.self)
     throw new BadInputError(
-      'that is this peer, which would know the new secret. Run the command on another admin. To take this peer out, use "mesh remove"',
+      'that is this peer, which would know the new secret. Run the command on another admin. To take this peer out, use "mesh members remove"',
     )
   return roleIn(driver.registry!, peer) === 'admin' ? { key: authorizer.credentials.propose() } : {}
 }
@@ -153,7 +153,7 @@ function findPeer(driver: MeshDriver, target: string): PeerId {
     throw new NotNeededError(`${target} was expelled before`)
   if (peer === undefined)
     throw new BadInputError(
-      `the mesh has no peer ${target}. "mesh members" lists them. If it was forgotten and has the secret, "mesh rotate-secret" keeps it out`,
+      `the mesh has no peer ${target}. "mesh members" lists them. If it was forgotten and has the secret, "mesh members rotate-secret" keeps it out`,
     )
   if (others.length > 0)
     throw new BadInputError(
@@ -181,6 +181,6 @@ function whyNeeded(driver: MeshDriver, peer: PeerId, needed: (replicas: number) 
   const remedy =
     missing.length > 0
       ? `Start ${[...new Set(missing.map((replica) => nameOf(replica.peer)))].join(', ')} first`
-      : `Add another peer first, or run "mesh remove" on ${nameOf(peer)}`
+      : `Add another peer first, or run "mesh members remove" on ${nameOf(peer)}`
   return `without ${nameOf(peer)}, some logs would lack a majority of their replicas, so nothing was changed. ${remedy}`
 }

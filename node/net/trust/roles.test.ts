@@ -461,7 +461,7 @@ describe('a mesh whose only admin is gone', () => {
   test('gets one from most of its hosts', async () => {
     const [a, b, c] = await meshWith('host', 'host')
     await a.leave()
-    await expect(b.invite()).rejects.toThrow('run "mesh role b admin" on most of the hosts')
+    await expect(b.invite()).rejects.toThrow('run "mesh members set-role b admin" on most of the hosts')
     expect([await b.setRole('b', 'admin'), await c.setRole('b', 'admin')]).toMatchObject([
       { missingVotes: 1 },
       { missingVotes: 0 },

@@ -355,7 +355,7 @@ describe('an expulsion', () => {
     const [a, b] = await meshWith('admin')
     await expect(a.expel('a')).rejects.toMatchObject({
       code: 'BAD_INPUT',
-      message: expect.stringContaining('mesh remove'),
+      message: expect.stringContaining('mesh members remove'),
     })
     await expect(a.expel('x')).rejects.toMatchObject({ code: 'BAD_INPUT' })
     await b.leave()

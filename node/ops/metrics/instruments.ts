@@ -227,7 +227,7 @@ const OBSERVED: readonly Observed[] = [
   {
     name: 'actor_mesh.migration.failed',
     unit: '{actor}',
-    description: 'Actors of the type whose states cannot be converted. "mesh migrate" lists them.',
+    description: 'Actors of the type whose states cannot be converted. "mesh actors migrate" lists them.',
     values: ofMigrations('failed'),
   },
   {

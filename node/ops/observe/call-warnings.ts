@@ -79,7 +79,7 @@ export class CallWarnings {
     const others = waiting === 0 ? '' : `, and ${calls(waiting)} for it`
     const help =
       awaits === undefined
-        ? `If it hangs, "mesh restart --force ${actor}" ends it: the actor resumes from its last change`
+        ? `If it hangs, "mesh actors restart --force ${actor}" ends it: the actor resumes from its last change`
         : `It waits for an answer of ${awaits}`
     return {
       key: `long ${method}`,

@@ -90,7 +90,7 @@ test('the last actor of a chain has the cause, and the advice is about that one'
     'Cart/b is busy: ship has been running for 12 s, called by two.',
   ])
   expect(advice).toEqual([
-    'If ship hangs, "mesh restart --force Cart/b" ends it. The actor resumes from its last change.',
+    'If ship hangs, "mesh actors restart --force Cart/b" ends it. The actor resumes from its last change.',
   ])
 })
 

@@ -115,7 +115,7 @@ function answering(seen: SeenActor, { isLive }: Known): Answering {
     case 'stopped':
       return no(
         `${key} was stopped, and answers no calls.`,
-        `"mesh create ${key}" makes a new actor of this name.`,
+        `"mesh actors create ${key}" makes a new actor of this name.`,
       )
     case 'moving':
       return no(`${key} is moving to another peer, and answers again when it is there.`)
@@ -123,7 +123,7 @@ function answering(seen: SeenActor, { isLive }: Known): Answering {
       if (notice?.status === 'halted')
         return no(
           `${key} answers no calls: ${ended(cause)}`,
-          `Correct the cause first. Then run "mesh restart ${key}".`,
+          `Correct the cause first. Then run "mesh actors restart ${key}".`,
         )
       if (entry.owner === null)
         return no(
@@ -133,7 +133,7 @@ function answering(seen: SeenActor, { isLive }: Known): Answering {
       if (notice?.status === 'unfit')
         return no(
           `${key} has a state that cannot be converted: ${ended(cause)}`,
-          `"mesh migrate ${status.type}" lists all such actors. They stop no others.`,
+          `"mesh actors migrate ${status.type}" lists all such actors. They stop no others.`,
         )
       if (notice === undefined) return no(`${key} answers no calls: ${ended(cause)}`)
       return no(
@@ -196,7 +196,7 @@ function busy(key: string, calls: CallsNow | undefined): Answering {
     const wait = waitsFor.length === 0 ? '' : ` It waits for an answer from ${some(waitsFor)}.`
     return no(
       `${key} is busy: ${method} has been running for ${roughly(forMs)}, called by ${by === key ? 'itself' : by}.${wait}${crowd}`,
-      `If ${method} hangs, "mesh restart --force ${key}" ends it. The actor resumes from its last change.`,
+      `If ${method} hangs, "mesh actors restart --force ${key}" ends it. The actor resumes from its last change.`,
     )
   }
   if (waiting > 0 && waitingMs >= LONG_MS)

@@ -172,7 +172,7 @@ function emptiedTypes({ registry }: MeshDriver): readonly Warning[] {
     .map(([type]) => ({
       key: `emptied ${type}`,
       code: 'TYPE_WITHOUT_CLASS',
-      text: `no host has the class ${type}. It has no known actors, but its shards hold up counts and keep their disk space. Start a host with the class, or discard them with "mesh delete --all ${type}" or node.deleteType`,
+      text: `no host has the class ${type}. It has no known actors, but its shards hold up counts and keep their disk space. Start a host with the class, or discard them with "mesh actors delete --all ${type}" or node.deleteType`,
       over: `the shards of ${type} hold nothing up any more`,
     }))
 }

@@ -28,7 +28,7 @@ function unfitStates({ type, version, failed, failsBroadly, unfit }: MigrationSt
   if (failed === 0) return []
   const first = unfit[0] ? ` ${unfit[0].actor}: ${unfit[0].why}` : ''
   const what = `${count(failed, 'state')} of ${type} cannot be brought to version ${version}`
-  const text = `${what}${failsBroadly ? ', so the release seems broken' : ''}. "mesh migrate ${type}" has the list.${first}`
+  const text = `${what}${failsBroadly ? ', so the release seems broken' : ''}. "mesh actors migrate ${type}" has the list.${first}`
   return [failing(failsBroadly, `states ${type}`, text, `states of ${type}`)]
 }
 
@@ -43,7 +43,7 @@ function missingOlderClass(
     {
       key: `downgrade ${type}`,
       code: 'ACTORS_WAIT',
-      text: `all calls of ${type} wait, because its states were taken back to version ${version}. Start a host with that release, or undo it with "mesh migrate ${type} --to ${Math.max(...versions)}"`,
+      text: `all calls of ${type} wait, because its states were taken back to version ${version}. Start a host with that release, or undo it with "mesh actors migrate ${type} --to ${Math.max(...versions)}"`,
       over: `calls of ${type} do not wait for an older release any more`,
     },
   ]
@@ -65,7 +65,7 @@ export function classWarnings({ trials, replicas }: Queries, peerName: string): 
       const what = its.map(
         ({ title, failed }) => `${title} cannot make the rows of ${count(failed, 'actor')}`,
       )
-      const text = `${what.join(', and ')}${isBroad ? ', so the release seems broken' : ''}. "mesh migrate ${type}" has the list. Change the class, or else change or delete those actors`
+      const text = `${what.join(', and ')}${isBroad ? ', so the release seems broken' : ''}. "mesh actors migrate ${type}" has the list. Change the class, or else change or delete those actors`
       return failing(isBroad, `rows ${type}`, text, `index rows of ${type}`)
     },
   )

@@ -122,7 +122,7 @@ export class Readiness {
     const [only, second] = this.#driver.pointer?.replicas ?? []
     if (this.#whyVisitor || !only || second || only.peer === this.#driver.self) return this.#whyVisitor
     const name = knownNames(this.#driver)(only.peer)
-    return `only ${name} keeps the registry, so it must stay. Run three servers, or move everything to a second one with "mesh remove ${name}"`
+    return `only ${name} keeps the registry, so it must stay. Run three servers, or move everything to a second one with "mesh members remove ${name}"`
   }
 
   /** Why the mesh could not bear the loss of some other peer now. */

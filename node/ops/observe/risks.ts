@@ -355,7 +355,9 @@ function whyTooFew(
     return said(`Start ${listed(away)} again`)
   if (away.length > 0 && isShort) {
     const fewer =
-      able !== 2 && !isPicky ? '. If you want no more peers than run now, "mesh remove" the others' : ''
+      able !== 2 && !isPicky
+        ? '. If you want no more peers than run now, "mesh members remove" the others'
+        : ''
     return said(`Start ${listed(away)} again, or add ${another}${fewer}`)
   }
   if (away.length > 0 && !log.isRenewed) return said(`If that lasts, start ${listed(away)} again`)

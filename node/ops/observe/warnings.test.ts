@@ -81,7 +81,7 @@ test('a method that hangs is told once, with its actor, who waits and what to do
   await peer.pass(10)
   expect(peer.told).toEqual([
     expect.stringMatching(
-      /^LONG_CALL Ship\.send has been running on Ship\/x for [78] s, and 3 calls wait for it\. If it hangs, "mesh restart --force Ship\/x"/,
+      /^LONG_CALL Ship\.send has been running on Ship\/x for [78] s, and 3 calls wait for it\. If it hangs, "mesh actors restart --force Ship\/x"/,
     ),
   ])
   expect(peer.warnings.full).toEqual([expect.stringContaining('on Ship/x for 14 s')])
@@ -114,7 +114,7 @@ test('a method that waits for another actor is told with what it waits for', asy
   expect(peer.told).toEqual([
     expect.stringMatching(/^LONG_CALL Ship\.tow .* on Ship\/x for \d s\. It waits for an answer of Ship\/y$/),
     expect.stringMatching(
-      /^LONG_CALL Ship\.send .* on Ship\/y for \d s\. If it hangs, "mesh restart --force Ship\/y"/,
+      /^LONG_CALL Ship\.send .* on Ship\/y for \d s\. If it hangs, "mesh actors restart --force Ship\/y"/,
     ),
   ])
 })

@@ -87,7 +87,7 @@ describe('commands', { skip: process.argv[2] !== 'commands' }, () => {
     await first.kill('SIGKILL')
     const second = await peer('peer', ' --archive archive')
     await counts(2, 'peer')
-    for (const line of ['doctor', 'history Counter/visits', 'check mesh.js', 'backup backup', 'leave'])
+    for (const line of ['doctor', 'actors history Counter/visits', 'check mesh.js', 'backup backup', 'leave'])
       await mesh(line, 'peer')
     await second.succeeds()
     await assert.rejects(mesh('restore mesh.js', 'backup'), /backup/)

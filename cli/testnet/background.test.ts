@@ -7,12 +7,12 @@ import { get } from 'node:http'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { BackgroundTestnet } from '../testnet/background/client.ts'
-import { readTestnet } from '../testnet/background/state.ts'
-import type { BackgroundStatus } from '../testnet/background/wire.ts'
-import { cli, startCli, tempDir } from './test-support/run-cli.ts'
+import { BackgroundTestnet } from '../../testnet/background/client.ts'
+import { readTestnet } from '../../testnet/background/state.ts'
+import type { BackgroundStatus } from '../../testnet/background/wire.ts'
+import { cli, startCli, tempDir } from '../test-support/run-cli.ts'
 
-const BIN = fileURLToPath(new URL('../bin/mesh.mjs', import.meta.url))
+const BIN = fileURLToPath(new URL('../../bin/mesh.mjs', import.meta.url))
 
 interface Done {
   readonly code: number
@@ -155,7 +155,7 @@ test('[deploy-stops-at-failure] code that does not start costs one peer, and men
 
 test('with --http, one address has the gateway and a page, and no other files', async () => {
   const dir = newDir()
-  const chat = join(import.meta.dirname, '../examples/chat')
+  const chat = join(import.meta.dirname, '../../examples/chat')
   const app = ['--actors', join(chat, 'server.ts'), '--http', '0', '--page', join(chat, 'page')]
   const { url } = JSON.parse((await program(dir, 'up', '--peers', '1', '--json', ...app)).out)
   const view = () => fetch(`${url}/mesh/Room/a/view`, { headers: { authorization: 'Bearer ada' } })

@@ -1,16 +1,16 @@
-// `mesh migrate`: shows how far the states have been converted, waits for that, or takes them back for a rollback.
+// `mesh actors migrate`: shows how far the states have been converted, waits for that, or takes them back for a rollback.
 
-import type { MigrationStatus } from '../mesh/registry/migrations.ts'
-import type { IndexStatus } from '../node/api/indexes.ts'
-import type { ControlClient } from '../node/ops/control/client.ts'
-import { ControlError } from '../node/ops/control/wire.ts'
-import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
-import { confirm } from './helpers/confirm.ts'
-import { UsageError } from './helpers/errors.ts'
-import { EXIT } from './helpers/exit-codes.ts'
-import { migrationText, percent } from './helpers/migration-text.ts'
-import { count, table, wrap } from './helpers/output.ts'
-import { parseCount } from './helpers/parse.ts'
+import type { MigrationStatus } from '../../mesh/registry/migrations.ts'
+import type { IndexStatus } from '../../node/api/indexes.ts'
+import type { ControlClient } from '../../node/ops/control/client.ts'
+import { ControlError } from '../../node/ops/control/wire.ts'
+import type { CommandSpec, CommonOptions, Run } from '../helpers/command.ts'
+import { confirm } from '../helpers/confirm.ts'
+import { UsageError } from '../helpers/errors.ts'
+import { EXIT } from '../helpers/exit-codes.ts'
+import { migrationText, percent } from '../helpers/migration-text.ts'
+import { count, table, wrap } from '../helpers/output.ts'
+import { parseCount } from '../helpers/parse.ts'
 
 interface Options extends CommonOptions {
   readonly to?: number
@@ -28,9 +28,9 @@ export const migrateCommand: CommandSpec = {
   summary: 'Follow the migration of stored states, or take them back for a rollback.',
   details: `The mesh converts the states by itself after a deployment. With a type, this waits until that has ended, lists the actors that have failed, and exits with 1 if there are any. Ctrl-C ends only the wait.
 
-  mesh migrate
-  mesh migrate Account
-  mesh migrate Account --to 1`,
+  mesh actors migrate
+  mesh actors migrate Account
+  mesh actors migrate Account --to 1`,
   destroys: true,
   options: (command) => {
     command.option(
@@ -44,7 +44,7 @@ export const migrateCommand: CommandSpec = {
     const { dataDir, to } = run.options<Options>()
     const control = run.services.control(dataDir)
     if (type === undefined) {
-      if (to !== undefined) throw new UsageError(`--to needs a type: "mesh migrate <type> --to ${to}"`)
+      if (to !== undefined) throw new UsageError(`--to needs a type: "mesh actors migrate <type> --to ${to}"`)
       const all = await control.send('GET /v1/migrations')
       run.print(all, () => overview(all))
       return undefined

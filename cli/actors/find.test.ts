@@ -1,8 +1,8 @@
-// `mesh find` and `mesh export`, against a real node, and a fake one for what goes wrong.
+// `mesh actors find` and `mesh export`, against a real node, and a fake one for what goes wrong.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { Actor, createNode, index } from '../node/index.ts'
-import { cli, fakeNode, startCli, tempDir } from './test-support/run-cli.ts'
+import { Actor, createNode, index } from '../../node/index.ts'
+import { cli, fakeNode, startCli, tempDir } from '../test-support/run-cli.ts'
 
 class Ticket extends Actor {
   static readonly indexes = {
@@ -34,23 +34,23 @@ const linesOf = (out: string) =>
 
 test('find shows columns, pages, ranges and counts', async () => {
   const { mesh } = await stage()
-  const { out } = await mesh('find Ticket mine ada --reverse --limit 1')
+  const { out } = await mesh('actors find Ticket mine ada --reverse --limit 1')
   expect(out).toMatch(/^ACTOR +KEY 1 +KEY 2 +TITLE\nTicket\/b +ada +2002-01-01\S+ +second\?\n/)
-  const next = await mesh(`find Ticket mine ada --reverse --json ${/--after \S+/.exec(out)}`)
+  const next = await mesh(`actors find Ticket mine ada --reverse --json ${/--after \S+/.exec(out)}`)
   expect(JSON.parse(next.out)).toEqual({
     rows: [{ name: 'a', key: ['ada', { $date: '2001-01-01T00:00:00.000Z' }], value: { title: 'first' } }],
   })
   for (const range of ['ada --gt {"$date":"2001-06-01"}', 'null', '--lte [null]'])
-    expect((await mesh(`find Ticket mine ${range} --count`)).out, range).toBe('1\n')
-  expect(await mesh('find Ticket mine bob')).toMatchObject({
+    expect((await mesh(`actors find Ticket mine ${range} --count`)).out, range).toBe('1\n')
+  expect(await mesh('actors find Ticket mine bob')).toMatchObject({
     code: 0,
     out: expect.stringContaining('no rows'),
   })
-  expect(await mesh('find Ticket yours')).toMatchObject({
+  expect(await mesh('actors find Ticket yours')).toMatchObject({
     code: 2,
     err: expect.stringContaining('It has mine'),
   })
-  expect((await mesh('find Ticket mine {"$date":"soon"}')).code).toBe(2)
+  expect((await mesh('actors find Ticket mine {"$date":"soon"}')).code).toBe(2)
 })
 
 test('find shows the progress of an index that is not ready, and no rows', async () => {
@@ -58,11 +58,15 @@ test('find shows the progress of an index that is not ready, and no rows', async
   const status = vi.fn(async () => ({ ready: false, progress: 0.4, rows: 7, why: 'it has read 40 %' }))
   Object.assign(node, { index: () => ({ status, count: async () => 20 }) })
   const err = expect.stringContaining('7 rows so far: it has read 40 %')
-  expect(await cli(['find', 'T', 'i', '--timeout', '1ms'], { node })).toEqual({ code: 10, out: '', err })
+  expect(await cli(['actors', 'find', 'T', 'i', '--timeout', '1ms'], { node })).toEqual({
+    code: 10,
+    out: '',
+    err,
+  })
   status
     .mockResolvedValueOnce(await status())
     .mockResolvedValue({ ready: true, progress: 1, rows: 20, why: '' })
-  expect(await cli(['find', 'T', 'i', '--count'], { node })).toEqual({ code: 0, out: '20\n', err })
+  expect(await cli(['actors', 'find', 'T', 'i', '--count'], { node })).toEqual({ code: 0, out: '20\n', err })
 })
 
 test('export gives all states, goes on from a cursor, follows, and loses no value', async () => {

@@ -1,17 +1,17 @@
 // `mesh testnet`: runs the demo on this machine, with live progress and a table at the end. Its subcommands control a
 // lasting testnet.
 
-import { type DemoResult, runDemo } from '../testnet/demo/demo.ts'
-import type { CommandSpec, CommonOptions } from './helpers/command.ts'
-import { EXIT } from './helpers/exit-codes.ts'
-import { LiveLines } from './helpers/live.ts'
-import { MAX_TESTNET_PEERS, parseCount } from './helpers/parse.ts'
-import { warnIfCrowded, withoutDump } from './helpers/testnet-errors.ts'
-import { resultJson, resultText } from './helpers/testnet-text.ts'
-import { downCommand, lsCommand, upCommand } from './testnet-background.ts'
-import { deployCommand } from './testnet-deploy.ts'
-import { FAULT_COMMANDS } from './testnet-faults.ts'
-import { logsCommand } from './testnet-logs.ts'
+import { type DemoResult, runDemo } from '../../testnet/demo/demo.ts'
+import type { CommandSpec, CommonOptions } from '../helpers/command.ts'
+import { EXIT } from '../helpers/exit-codes.ts'
+import { LiveLines } from '../helpers/live.ts'
+import { MAX_TESTNET_PEERS, parseCount } from '../helpers/parse.ts'
+import { warnIfCrowded, withoutDump } from '../helpers/testnet-errors.ts'
+import { resultJson, resultText } from '../helpers/testnet-text.ts'
+import { downCommand, lsCommand, upCommand } from './background.ts'
+import { deployCommand } from './deploy.ts'
+import { FAULT_COMMANDS } from './faults.ts'
+import { logsCommand } from './logs.ts'
 
 interface Options extends CommonOptions {
   readonly peers: number

@@ -1,17 +1,17 @@
-// `mesh rewind`: gives an actor the state of an earlier record, or many actors their states of an earlier time.
+// `mesh actors restore`: gives an actor the state of an earlier record, or many actors their states of an earlier time.
 
 import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
-import type { Counted, RestoredActors } from '../node/api/restoring.ts'
-import type { RequestOf } from '../node/ops/control/routes.ts'
-import { printable } from '../node/ops/observe/printable.ts'
-import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
-import { confirm } from './helpers/confirm.ts'
-import { UsageError } from './helpers/errors.ts'
-import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
-import { count, wrap } from './helpers/output.ts'
-import { parseRecord, parseTime } from './helpers/parse.ts'
-import { findActor } from './helpers/peers.ts'
+import type { Counted, RestoredActors } from '../../node/api/restoring.ts'
+import type { RequestOf } from '../../node/ops/control/routes.ts'
+import { printable } from '../../node/ops/observe/printable.ts'
+import { argument, type CommandSpec, type CommonOptions, type Run } from '../helpers/command.ts'
+import { confirm } from '../helpers/confirm.ts'
+import { UsageError } from '../helpers/errors.ts'
+import { EXIT, type ExitCode } from '../helpers/exit-codes.ts'
+import { count, wrap } from '../helpers/output.ts'
+import { parseRecord, parseTime } from '../helpers/parse.ts'
+import { findActor } from '../helpers/peers.ts'
 
 interface Options extends CommonOptions {
   readonly at?: number
@@ -30,14 +30,14 @@ type Request = Omit<RequestOf<'POST /v1/restore-actors'>, 'id'>
 const LOOK_MS = 1000
 const NAMES_SHOWN = 5
 
-export const rewindCommand: CommandSpec = {
-  usage: 'rewind <actors> [record]',
+export const restoreCommand: CommandSpec = {
+  usage: 'restore <actors> [record]',
   summary: 'Take an actor, a range of names or a type back to an earlier state.',
-  details: `<actors> is <type> or <type>/<name>. Each earlier state is written as a new record, so you can undo it. Calls that were answered stay answered, and other types keep their newer changes. "mesh history" lists the records of one actor.
+  details: `<actors> is <type> or <type>/<name>. Each earlier state is written as a new record, so you can undo it. Calls that were answered stay answered, and other types keep their newer changes. "mesh actors history" lists the records of one actor.
 
-  mesh rewind Account --at 15m --dry-run
-  mesh rewind Account --prefix eu- --at 2026-03-01T14:30:00Z
-  mesh rewind Account/ada 8`,
+  mesh actors restore Account --at 15m --dry-run
+  mesh actors restore Account --prefix eu- --at 2026-03-01T14:30:00Z
+  mesh actors restore Account/ada 8`,
   destroys: true,
   options: (command) => {
     command.option('--at <time>', 'an ISO 8601 time, or how long ago, such as 15m', (text) =>
@@ -68,7 +68,7 @@ export const rewindCommand: CommandSpec = {
       throw new UsageError('give either a record, or --at with its options')
     }
     if (at === undefined && source === undefined)
-      throw new UsageError(`say where to go back to, for example "mesh rewind ${actors} --at 15m"`)
+      throw new UsageError(`say where to go back to, for example "mesh actors restore ${actors} --at 15m"`)
     return toTime(run, {
       ...asked,
       ...(actors.includes('/') ? await findActor(run, actors) : { type: actors }),
@@ -174,5 +174,5 @@ function textOf(result: RestoredActors, { type, dryRun, deleteCreated }: Request
 
 const undoOf = ({ undoAt, broughtBack }: RestoredActors): string =>
   wrap(
-    `To undo it, rewind the same actors with --at ${iso(undoAt)}${broughtBack.count > 0 ? ' --delete-created' : ''}`,
+    `To undo it, restore the same actors with --at ${iso(undoAt)}${broughtBack.count > 0 ? ' --delete-created' : ''}`,
   )

@@ -1,15 +1,15 @@
-// `mesh role`: changes what a member may do.
+// `mesh members set-role`: changes what a member may do.
 
-import { argument, type CommandSpec } from './helpers/command.ts'
-import { count, wrap } from './helpers/output.ts'
-import { parseRole } from './helpers/parse.ts'
+import { argument, type CommandSpec } from '../helpers/command.ts'
+import { count, wrap } from '../helpers/output.ts'
+import { parseRole } from '../helpers/parse.ts'
 import { rotationText } from './rotate-secret.ts'
 
-export const roleCommand: CommandSpec = {
-  usage: 'role <peer> <role>',
+export const setRoleCommand: CommandSpec = {
+  usage: 'set-role <peer> <role>',
   summary: 'Change what a member may do.',
   details:
-    'The roles are call, keep, host and admin. Run it on an admin. Taking a right away ends all invites, and for an admin it changes the secret. While no admin is running, "mesh role <peer> admin" on most of the running hosts makes one.',
+    'The roles are call, keep, host and admin. Run it on an admin. Taking a right away ends all invites, and for an admin it changes the secret. While no admin is running, "mesh members set-role <peer> admin" on most of the running hosts makes one.',
   async run(run) {
     const { dataDir } = run.options()
     const role = parseRole(argument(run, 1))

@@ -1,11 +1,11 @@
-// `mesh state`: shows the state of an actor.
+// `mesh actors state`: shows the state of an actor.
 
-import { withNames } from '../mesh/peer-names.ts'
-import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
-import { wrap } from './helpers/output.ts'
-import { parseRecord } from './helpers/parse.ts'
-import { findActor, peerNames } from './helpers/peers.ts'
-import { partAt, valueText } from './helpers/state-text.ts'
+import { withNames } from '../../mesh/peer-names.ts'
+import { argument, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
+import { wrap } from '../helpers/output.ts'
+import { parseRecord } from '../helpers/parse.ts'
+import { findActor, peerNames } from '../helpers/peers.ts'
+import { partAt, valueText } from '../helpers/state-text.ts'
 
 interface Options extends CommonOptions {
   readonly record?: string
@@ -19,7 +19,7 @@ export const stateCommand: CommandSpec = {
     '<actor> is <type>/<name>. The state comes from its log, so this works on any peer, also for actors that are busy, stopped or do not start. Large values are shortened; --json prints everything.',
   options: (command) => {
     command
-      .option('--record <n>', 'as of an earlier record; "mesh history" lists them')
+      .option('--record <n>', 'as of an earlier record; "mesh actors history" lists them')
       .option('--path <path>', 'only a part, such as orders[3].lines')
   },
   async run(run) {

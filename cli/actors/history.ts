@@ -1,10 +1,10 @@
-// `mesh history`: lists the records of an actor.
+// `mesh actors history`: lists the records of an actor.
 
-import type { ActorHistory, HistoryRecord } from '../node/api/history.ts'
-import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
-import { type Column, table, wrap } from './helpers/output.ts'
-import { parseRecord } from './helpers/parse.ts'
-import { findActor, type NameOf, peerNames } from './helpers/peers.ts'
+import type { ActorHistory, HistoryRecord } from '../../node/api/history.ts'
+import { argument, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
+import { type Column, table, wrap } from '../helpers/output.ts'
+import { parseRecord } from '../helpers/parse.ts'
+import { findActor, type NameOf, peerNames } from '../helpers/peers.ts'
 
 interface Options extends CommonOptions {
   readonly limit: string

@@ -1,8 +1,8 @@
-// `mesh restart`: starts an actor again with its state, also one that has used up its restarts.
+// `mesh actors restart`: starts an actor again with its state, also one that has used up its restarts.
 
-import type { RestartOptions } from '../node/api/actor-options.ts'
-import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
-import { findActor } from './helpers/peers.ts'
+import type { RestartOptions } from '../../node/api/actor-options.ts'
+import { argument, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
+import { findActor } from '../helpers/peers.ts'
 
 export const restartCommand: CommandSpec = {
   usage: 'restart <actor>',

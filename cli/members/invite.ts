@@ -1,12 +1,12 @@
-// `mesh invite`: prints the command with which another peer joins. Also lists and withdraws invites.
+// `mesh members invite`: prints the command with which another peer joins. `invites` and `withdraw` list and end invites.
 
 import { isAbsolute, relative } from 'node:path'
-import type { Role } from '../mesh/registry/roles.ts'
-import { DEFAULT_INVITE, MAX_INVITE_USES } from '../node/api/membership.ts'
-import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
-import { inviteCommandLine, nextDataDir } from './helpers/node-text.ts'
-import { count, duration, table } from './helpers/output.ts'
-import { parseCount, parseLongDuration, parseRole } from './helpers/parse.ts'
+import type { Role } from '../../mesh/registry/roles.ts'
+import { DEFAULT_INVITE, MAX_INVITE_USES } from '../../node/api/membership.ts'
+import { argument, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
+import { inviteCommandLine, nextDataDir } from '../helpers/node-text.ts'
+import { count, duration, table } from '../helpers/output.ts'
+import { parseCount, parseLongDuration, parseRole } from '../helpers/parse.ts'
 
 interface Options extends CommonOptions {
   readonly role?: Role
@@ -14,8 +14,8 @@ interface Options extends CommonOptions {
   readonly expires?: number
 }
 
-const listCommand: CommandSpec = {
-  usage: 'list',
+export const invitesCommand: CommandSpec = {
+  usage: 'invites',
   summary: 'List the open invites.',
   options: (command) => {
     command.option('--all', 'also invites that are used up or have expired', false)
@@ -26,7 +26,7 @@ const listCommand: CommandSpec = {
     const invites = (await client.send('GET /v1/invites')).filter(({ status }) => all || status === 'open')
     run.print(invites, () =>
       invites.length === 0
-        ? `There is no ${all ? '' : 'open '}invite. "mesh invite" makes one\n`
+        ? `There is no ${all ? '' : 'open '}invite. "mesh members invite" makes one\n`
         : table(
             invites,
             [
@@ -48,11 +48,11 @@ const listCommand: CommandSpec = {
   },
 }
 
-const withdrawCommand: CommandSpec = {
+export const withdrawCommand: CommandSpec = {
   usage: 'withdraw <id>',
   summary: 'End an invite.',
   details:
-    'The ID of an invite is its first part: mesh2-<ID>-…. Peers that have joined with it stay members; "mesh expel" removes one.',
+    'The ID of an invite is its first part: mesh2-<ID>-…. Peers that have joined with it stay members; "mesh members expel" removes one.',
   async run(run) {
     await run.services.control(run.options().dataDir).send('POST /v1/withdraw', { id: argument(run, 0) })
     run.print({ withdrawn: true }, () => 'The invite is withdrawn\n')
@@ -62,10 +62,9 @@ const withdrawCommand: CommandSpec = {
 
 export const inviteCommand: CommandSpec = {
   usage: 'invite',
-  summary: 'Print the command that adds a peer; list or withdraw invites.',
+  summary: 'Print the command that adds a peer.',
   details:
     'Run it on an admin. If this peer was started with --actors, the command has the same module. Whoever has the invite can join, so treat it like a password.',
-  subcommands: [listCommand, withdrawCommand],
   options: (command) => {
     command
       .option('--role <role>', 'what the peer may do: call, keep, host or admin (default: host)', parseRole)

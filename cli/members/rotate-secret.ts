@@ -1,10 +1,10 @@
-// `mesh rotate-secret`: gives the mesh a new secret while it runs.
+// `mesh members rotate-secret`: gives the mesh a new secret while it runs.
 
 import { join } from 'node:path'
-import type { RotateOutcome } from '../node/api/membership.ts'
-import type { PeerRef } from '../node/api/status.ts'
-import type { CommandSpec } from './helpers/command.ts'
-import { count, wrap } from './helpers/output.ts'
+import type { RotateOutcome } from '../../node/api/membership.ts'
+import type { PeerRef } from '../../node/api/status.ts'
+import type { CommandSpec } from '../helpers/command.ts'
+import { count, wrap } from '../helpers/output.ts'
 
 export const rotateSecretCommand: CommandSpec = {
   usage: 'rotate-secret',

@@ -1,9 +1,9 @@
-// `mesh erase`: removes the data of deleted actors from the files of all peers now.
+// `mesh actors erase`: removes the data of deleted actors from the files of all peers now.
 
-import type { EraseOptions, EraseOutcome } from '../node/api/node.ts'
-import { printable } from '../node/ops/observe/printable.ts'
-import type { CommandSpec, CommonOptions } from './helpers/command.ts'
-import { EXIT } from './helpers/exit-codes.ts'
+import type { EraseOptions, EraseOutcome } from '../../node/api/node.ts'
+import { printable } from '../../node/ops/observe/printable.ts'
+import type { CommandSpec, CommonOptions } from '../helpers/command.ts'
+import { EXIT } from '../helpers/exit-codes.ts'
 
 export const eraseCommand: CommandSpec = {
   usage: 'erase',
@@ -29,12 +29,12 @@ function textOf({ at, done, purgeAt, pending, retaining, shards }: EraseOutcome)
   const lines = [
     pending.length > 0 && `Not erased yet on ${names(pending)}. A peer that is away erases when it returns`,
     purgeAt !== undefined &&
-      `The automatic erasure ends at ${new Date(purgeAt).toISOString()}, and keeps the last day's history until then. "mesh erase" ends it now`,
+      `The automatic erasure ends at ${new Date(purgeAt).toISOString()}, and keeps the last day's history until then. "mesh actors erase" ends it now`,
     shards.length > 0 &&
       `Shards that are not compacted yet: ${shards.length}, such as ${printable(shards[0]!)}. Each needs a host`,
     retaining.length > 0 &&
       `Logs from before a rescue stay on ${names(retaining)}. Replace these data directories, one at a time`,
-    '"mesh erase --check" reports again',
+    '"mesh actors erase --check" reports again',
   ]
   return `${lines.filter(Boolean).join('\n')}\n`
 }

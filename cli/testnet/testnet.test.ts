@@ -1,9 +1,9 @@
 // The output of the demo: its table, its JSON and its live lines. testnet/demo/demo.test.ts runs the demo itself.
 
 import { expect, test } from 'vitest'
-import type { DemoResult } from '../testnet/demo/demo.ts'
-import { LiveLines, type LiveState } from './helpers/live.ts'
-import { resultJson, resultText } from './helpers/testnet-text.ts'
+import type { DemoResult } from '../../testnet/demo/demo.ts'
+import { LiveLines, type LiveState } from '../helpers/live.ts'
+import { resultJson, resultText } from '../helpers/testnet-text.ts'
 
 const RESULT: DemoResult = {
   peers: 5,

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { cli, fakeNode } from './test-support/run-cli.ts'
+import { cli, fakeNode } from '../test-support/run-cli.ts'
 
 const CLEAR = '\u001b[2J'
 
@@ -21,7 +21,7 @@ test('state: nested, shortened, and harmless for a terminal', async () => {
     taskQueue: [`The alarm "${CLEAR}" runs ship.`],
     notes: ['ship has been running for 12 s.'],
   }
-  const { code, out } = await cli(['state', 'Cart/ada'], { node })
+  const { code, out } = await cli(['actors', 'state', 'Cart/ada'], { node })
   expect(code).toBe(0)
   expect(out).toContain('Cart/ada, record 7, 1970-01-01T00:00:00.000Z\n{\n  owner: "ada')
   expect(out).toContain('    { sku: "article 19", amount: 19 }\n    … 30 items more\n  ]\n')
@@ -29,7 +29,7 @@ test('state: nested, shortened, and harmless for a terminal', async () => {
   expect(out).toMatch(/}\nThe alarm ".*" runs ship\.\nship has been running for 12 s\.\n$/)
   // biome-ignore lint/suspicious/noControlCharactersInRegex: none may be left
   expect(out).not.toMatch(/[\u0000-\u0009\u000b-\u001f\u007f-\u009f]/)
-  const { state: whole } = JSON.parse((await cli(['state', 'Cart/ada', '--json'], { node })).out)
+  const { state: whole } = JSON.parse((await cli(['actors', 'state', 'Cart/ada', '--json'], { node })).out)
   expect(whole).toEqual({ ...state, seen: { [`a${CLEAR}`]: 1 } })
 })
 
@@ -46,8 +46,8 @@ test('JSON and errors steer no terminal either, and JSON keeps its meaning', asy
     taskQueue: [],
     notes: [],
   }
-  const { out } = await cli(['state', 'Cart/ada', '--json'], { node })
-  const { err } = await cli(['state', 'Cart/ada', `--${state}`], { node })
+  const { out } = await cli(['actors', 'state', 'Cart/ada', '--json'], { node })
+  const { err } = await cli(['actors', 'state', 'Cart/ada', `--${state}`], { node })
   expect(out + err).toMatch(/^[\n -~]+$/)
   expect(JSON.parse(out).state).toEqual([state])
 })
@@ -64,7 +64,8 @@ test('state: an earlier record, and a part of it', async () => {
     taskQueue: [],
     notes: [],
   }
-  const part = (path: string) => cli(['state', 'Cart/ada', '--record', '3', '--path', path], { node })
+  const part = (path: string) =>
+    cli(['actors', 'state', 'Cart/ada', '--record', '3', '--path', path], { node })
   expect(await part('orders[0]["a.b"][1]')).toMatchObject({ code: 0, out: 'Cart/ada, record 3\n2\n' })
   expect(node.asked).toEqual(['state Cart/ada 3'])
   expect(await part('orders[4].sku')).toMatchObject({

@@ -1,13 +1,13 @@
-// `mesh find`: lists or counts the rows of an index.
+// `mesh actors find`: lists or counts the rows of an index.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { IndexStatus } from '../node/api/indexes.ts'
-import type { AnswerOf } from '../node/ops/control/routes.ts'
-import { ControlError } from '../node/ops/control/wire.ts'
-import { printable } from '../node/ops/observe/printable.ts'
-import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
-import { count, table, wrap } from './helpers/output.ts'
-import { parseArgument, parseCount, parseDuration } from './helpers/parse.ts'
+import type { IndexStatus } from '../../node/api/indexes.ts'
+import type { AnswerOf } from '../../node/ops/control/routes.ts'
+import { ControlError } from '../../node/ops/control/wire.ts'
+import { printable } from '../../node/ops/observe/printable.ts'
+import { argument, type CommandSpec, type CommonOptions, type Run } from '../helpers/command.ts'
+import { count, table, wrap } from '../helpers/output.ts'
+import { parseArgument, parseCount, parseDuration } from '../helpers/parse.ts'
 
 interface Options extends CommonOptions, Readonly<Partial<Record<(typeof BOUNDS)[number], string>>> {
   readonly reverse: boolean
@@ -28,8 +28,8 @@ export const findCommand: CommandSpec = {
   summary: 'Find actors by an index of their type.',
   details: `[prefix...] are the first parts of the key, and the bounds apply to the part after them. Each is JSON; a bare word is a string, and a date is {"$date": "2030-01-31"}.
 
-  mesh find Ticket mine ada --reverse --limit 20
-  mesh find Order byTotal --gte 100 --count`,
+  mesh actors find Ticket mine ada --reverse --limit 20
+  mesh actors find Order byTotal --gte 100 --count`,
   options: (command) => {
     command
       .option('--gt <key>', 'only keys above this')
@@ -85,7 +85,7 @@ async function untilReady(run: Run, asked: { readonly type: string; readonly ind
 function caveats(type: string, { failed, failures: [first] = [], outdated }: IndexStatus): string {
   const notes = [
     failed &&
-      `the index fails for ${count(failed, 'actor')}, whose rows are old or missing. "mesh migrate ${type}" has the list${first ? `. ${type}/${first.name}: ${first.why}` : ''}`,
+      `the index fails for ${count(failed, 'actor')}, whose rows are old or missing. "mesh actors migrate ${type}" has the list${first ? `. ${type}/${first.name}: ${first.why}` : ''}`,
     outdated && `${count(outdated, 'actor still has', 'actors still have')} the rows of another version`,
   ]
   return notes.map((note) => (note ? wrap(`note: ${note}`, '  ', '') : '')).join('')

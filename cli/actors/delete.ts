@@ -1,10 +1,10 @@
-// `mesh delete`: deletes an actor with its state.
+// `mesh actors delete`: deletes an actor with its state.
 
-import type { DeleteOptions } from '../node/api/actor-options.ts'
-import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
-import { confirm } from './helpers/confirm.ts'
-import { UsageError } from './helpers/errors.ts'
-import { findActor } from './helpers/peers.ts'
+import type { DeleteOptions } from '../../node/api/actor-options.ts'
+import { argument, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
+import { confirm } from '../helpers/confirm.ts'
+import { UsageError } from '../helpers/errors.ts'
+import { findActor } from '../helpers/peers.ts'
 
 export const deleteCommand: CommandSpec = {
   usage: 'delete <actor>',
@@ -16,7 +16,7 @@ export const deleteCommand: CommandSpec = {
     command
       .option('--all', '<actor> is a type whose class is gone: delete all its actors')
       .option('--force', 'interrupt its running calls')
-      .option('--keep-name', 'later calls fail, until "mesh create" makes a new actor')
+      .option('--keep-name', 'later calls fail, until "mesh actors create" makes a new actor')
   },
   async run(run) {
     const { dataDir, all, force, keepName } = run.options<

@@ -1,12 +1,12 @@
 // `mesh testnet deploy`: rolls the present code through a testnet in the background.
 
 import { fileURLToPath } from 'node:url'
-import { readTestnet } from '../testnet/background/state.ts'
-import type { DeployStep } from '../testnet/deploy.ts'
-import type { CommandSpec } from './helpers/command.ts'
-import { loadActors } from './helpers/load-actors.ts'
-import { count } from './helpers/output.ts'
-import { dirOption, testnetDir, testnetOf } from './testnet-background.ts'
+import { readTestnet } from '../../testnet/background/state.ts'
+import type { DeployStep } from '../../testnet/deploy.ts'
+import type { CommandSpec } from '../helpers/command.ts'
+import { loadActors } from '../helpers/load-actors.ts'
+import { count } from '../helpers/output.ts'
+import { dirOption, testnetDir, testnetOf } from './background.ts'
 
 export const deployCommand: CommandSpec = {
   usage: 'deploy',

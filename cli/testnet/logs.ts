@@ -2,14 +2,14 @@
 
 import { closeSync, openSync, readSync, statSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { shortId, withNames } from '../mesh/peer-names.ts'
-import { ControlError } from '../node/ops/control/wire.ts'
-import { printable } from '../node/ops/observe/printable.ts'
-import { peerLog, readTestnet } from '../testnet/background/state.ts'
-import type { CommandSpec, CommonOptions } from './helpers/command.ts'
-import { UsageError } from './helpers/errors.ts'
-import { parseCount, parsePeer } from './helpers/parse.ts'
-import { dirOption, testnetDir } from './testnet-background.ts'
+import { shortId, withNames } from '../../mesh/peer-names.ts'
+import { ControlError } from '../../node/ops/control/wire.ts'
+import { printable } from '../../node/ops/observe/printable.ts'
+import { peerLog, readTestnet } from '../../testnet/background/state.ts'
+import type { CommandSpec, CommonOptions } from '../helpers/command.ts'
+import { UsageError } from '../helpers/errors.ts'
+import { parseCount, parsePeer } from '../helpers/parse.ts'
+import { dirOption, testnetDir } from './background.ts'
 
 const POLL_MS = 200
 /** Read first from the end of each log. A line has a few hundred bytes. */

@@ -1,16 +1,30 @@
 // `mesh members`: lists the peers, as this one sees them.
 
-import { shortId } from '../mesh/peer-names.ts'
-import { HOSTS, isAmong, KEEPERS, type Roles } from '../mesh/registry/roles.ts'
-import type { MemberStatus } from '../node/api/node.ts'
-import type { CommandSpec } from './helpers/command.ts'
-import { type Column, duration, shortAddress, table, usage, wrap } from './helpers/output.ts'
+import { shortId } from '../../mesh/peer-names.ts'
+import { HOSTS, isAmong, KEEPERS, type Roles } from '../../mesh/registry/roles.ts'
+import type { MemberStatus } from '../../node/api/node.ts'
+import type { CommandSpec } from '../helpers/command.ts'
+import { type Column, duration, shortAddress, table, usage, wrap } from '../helpers/output.ts'
+import { expelCommand } from './expel.ts'
+import { inviteCommand, invitesCommand, withdrawCommand } from './invite.ts'
+import { removeCommand } from './remove.ts'
+import { rotateSecretCommand } from './rotate-secret.ts'
+import { setRoleCommand } from './set-role.ts'
 
 export const membersCommand: CommandSpec = {
   usage: 'members',
   summary: 'List the peers as the running node sees them.',
   details:
     'Every key that can open a link is listed, with its role. Columns that do not fit are left out; --verbose shows them all, with whole IDs.',
+  subcommands: [
+    inviteCommand,
+    invitesCommand,
+    withdrawCommand,
+    setRoleCommand,
+    removeCommand,
+    expelCommand,
+    rotateSecretCommand,
+  ],
   async run(run) {
     const { dataDir, verbose } = run.options()
     const client = run.services.control(dataDir)

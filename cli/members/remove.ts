@@ -1,15 +1,15 @@
-// `mesh remove`: takes a peer out of the mesh, so that the others no longer count on its disk.
+// `mesh members remove`: takes a peer out of the mesh, so that the others no longer count on its disk.
 
-import type { RemoveOutcome } from '../node/api/membership.ts'
-import type { CommandSpec } from './helpers/command.ts'
-import { confirm } from './helpers/confirm.ts'
-import { wrap } from './helpers/output.ts'
+import type { RemoveOutcome } from '../../node/api/membership.ts'
+import type { CommandSpec } from '../helpers/command.ts'
+import { confirm } from '../helpers/confirm.ts'
+import { wrap } from '../helpers/output.ts'
 
 export const removeCommand: CommandSpec = {
   usage: 'remove [peer]',
   summary: 'Take a peer out of the mesh, whether it runs or not.',
   details:
-    '[peer] is a name or an ID; the default is the running node itself. Others take over its copies, and then it stops. If too few peers remain, the mesh keeps fewer copies from now on. To replace a machine, start the new one instead: that needs no command. The peer may join again; "mesh expel" keeps it out.',
+    '[peer] is a name or an ID; the default is the running node itself. Others take over its copies, and then it stops. If too few peers remain, the mesh keeps fewer copies from now on. To replace a machine, start the new one instead: that needs no command. The peer may join again; "mesh members expel" keeps it out.',
   destroys: true,
   async run(run) {
     const client = run.services.control(run.options().dataDir)

@@ -1,10 +1,10 @@
 // What an operator sees of a migration, and does about it: on real processes, and on a fake node for the course of a long one.
 
 import { expect, onTestFinished, test } from 'vitest'
-import type { MigrationStatus } from '../mesh/registry/migrations.ts'
-import { ReservedPorts } from '../node/peer/platform/reserved-ports.ts'
-import { createTestnet } from '../testnet/testnet.ts'
-import { cli, fakeNode, startCli } from './test-support/run-cli.ts'
+import type { MigrationStatus } from '../../mesh/registry/migrations.ts'
+import { ReservedPorts } from '../../node/peer/platform/reserved-ports.ts'
+import { createTestnet } from '../../testnet/testnet.ts'
+import { cli, fakeNode, startCli } from '../test-support/run-cli.ts'
 
 type Release = 'euros' | 'lower case' | 'broken' | 'cents'
 
@@ -22,7 +22,7 @@ async function stage(hosts: number, others = 0) {
     teardown: onTestFinished,
     peer: (index) => ({
       actors: new URL(
-        `./test-support/account-releases.ts?release=${releases.get(index) ?? 'euros'}`,
+        `../test-support/account-releases.ts?release=${releases.get(index) ?? 'euros'}`,
         import.meta.url,
       ).href,
       host: index < hosts,
@@ -76,11 +76,11 @@ test('a broken release stops at the first of three hosts, one bad state stops no
   expect(await balance('a7')).toBe('7 euros')
 
   await rollOut('cents') // The broken host is the last one to be replaced.
-  expect(await mesh(1, 'migrate Account')).toMatchObject({
+  expect(await mesh(1, 'actors migrate Account')).toMatchObject({
     code: 1,
     out: expect.stringMatching(/^Account to version 1: ended, .* 1 failed Account\/debtor: .*no such amount/),
   })
-  expect((await mesh(0, 'migrate')).out).toMatch(/Account 1 failed 100 % \d+ 1 $/)
+  expect((await mesh(0, 'actors migrate')).out).toMatch(/Account 1 failed 100 % \d+ 1 $/)
   expect(await balance('a7')).toBe('700 cents')
   expect(await status()).toMatch(
     /migration Account to version 1.* warning: 1 state of Account cannot be brought/,
@@ -94,7 +94,7 @@ test('a broken release stops at the first of three hosts, one bad state stops no
   expect(metrics).toMatch(/^actor_mesh_registry_actors\{.*"waiting".*\} 0$/m)
   expect((await mesh(0, 'wait --for migrated --timeout 200ms')).code).toBe(10)
 
-  expect(await mesh(1, 'migrate Account --to 0 --yes')).toMatchObject({
+  expect(await mesh(1, 'actors migrate Account --to 0 --yes')).toMatchObject({
     code: 0,
     out: expect.stringMatching(/back to version 0: done, \d+ states.* Now replace the remaining hosts/),
   })
@@ -108,21 +108,24 @@ test('on one peer, the way back can be taken, undone and taken again', async () 
   const { mesh, rollOut, status, balance } = await stage(1)
   await rollOut('cents')
   expect(await mesh(0, 'wait --for migrated')).toMatchObject({ code: 0 })
-  expect(JSON.parse((await mesh(0, 'migrate Account --json')).out)).toMatchObject({
+  expect(JSON.parse((await mesh(0, 'actors migrate Account --json')).out)).toMatchObject({
     phase: 'done',
     converted: ACCOUNTS,
     indexes: [],
   })
   for (const wrong of ['Account --to 0', 'Account --to 2 --yes', '--to 0 --yes'])
-    expect((await mesh(0, `migrate ${wrong}`)).code, wrong).toBe(2)
-  expect(await mesh(0, 'migrate Acount')).toMatchObject({ code: 1, err: expect.stringContaining('Acount') })
+    expect((await mesh(0, `actors migrate ${wrong}`)).code, wrong).toBe(2)
+  expect(await mesh(0, 'actors migrate Acount')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('Acount'),
+  })
 
-  expect(await mesh(0, 'migrate Account --to 0 --yes')).toMatchObject({ code: 0 })
-  expect(await status()).toMatch(/warning: all calls of Account wait.* "mesh migrate Account --to 1"/)
-  expect(await mesh(0, 'migrate Account --to 1 --yes')).toMatchObject({ code: 0 })
+  expect(await mesh(0, 'actors migrate Account --to 0 --yes')).toMatchObject({ code: 0 })
+  expect(await status()).toMatch(/warning: all calls of Account wait.* "mesh actors migrate Account --to 1"/)
+  expect(await mesh(0, 'actors migrate Account --to 1 --yes')).toMatchObject({ code: 0 })
   expect(await balance('a7')).toBe('700 cents')
 
-  expect(await mesh(0, 'migrate Account --to 0 --yes')).toMatchObject({ code: 0 })
+  expect(await mesh(0, 'actors migrate Account --to 0 --yes')).toMatchObject({ code: 0 })
   await rollOut('euros')
   expect(await balance('a7')).toBe('7 euros')
   await expect.poll(() => status(), PATIENCE).not.toMatch(/migration|index|warning/)
@@ -140,16 +143,16 @@ test('an index that fails is named by every peer, and stops a roll-out only if i
     .poll(() => mesh(0, 'wait --for replicas-ok --timeout 200ms'), PATIENCE)
     .toMatchObject({ err: expect.stringContaining('its class Account fails for 4 of 4') })
 
-  for (const guest of ['guest-1', 'guest-2', 'guest-3']) await mesh(0, `delete Account/${guest} --yes`)
+  for (const guest of ['guest-1', 'guest-2', 'guest-3']) await mesh(0, `actors delete Account/${guest} --yes`)
   await expect.poll(() => status(1), PATIENCE).toMatch(/it fails for 1 actor, first Account\/guest-4: /)
   expect(await mesh(0, 'wait --for replicas-ok')).toMatchObject({ code: 0 })
   expect(await status(1)).not.toMatch(/seems broken|do not roll out/)
   expect(await page(0, 'metrics')).toMatch(/^actor_mesh_index_failed\{.*\} 1$/m)
-  expect(await mesh(1, 'find Account email --count')).toMatchObject({
+  expect(await mesh(1, 'actors find Account email --count')).toMatchObject({
     out: `${ACCOUNTS} `,
     err: expect.stringMatching(/^note: the index fails for 1 actor.*guest-4/),
   })
-  expect(await mesh(0, 'migrate Account')).toMatchObject({
+  expect(await mesh(0, 'actors migrate Account')).toMatchObject({
     code: 1,
     out: expect.stringContaining('email cannot make the rows of 1 actor: Account/guest-4: '),
   })
@@ -171,7 +174,7 @@ const RUNNING: MigrationStatus = {
 test('a long migration shows its progress, is requested once, and counts the failures that it cannot name', async () => {
   const node = await fakeNode()
   node.currentMigrations = [RUNNING]
-  const run = startCli(['migrate', 'Account', '--to', '1', '--yes', '--data-dir', node.dataDir])
+  const run = startCli(['actors', 'migrate', 'Account', '--to', '1', '--yes', '--data-dir', node.dataDir])
   await expect
     .poll(run.err, PATIENCE)
     .toBe('Account back to version 1: 40 %, 39 states converted, 1 failed\n')
@@ -188,7 +191,7 @@ test('a long migration shows its progress, is requested once, and counts the fai
 test('a downgrade that somebody else has undone is no success', async () => {
   const node = await fakeNode()
   node.currentMigrations = [{ ...RUNNING, version: 2, isDowngrade: false, phase: 'done', failed: 0 }]
-  expect(await cli(['migrate', 'Account', '--to', '1', '--yes'], { node })).toMatchObject({
+  expect(await cli(['actors', 'migrate', 'Account', '--to', '1', '--yes'], { node })).toMatchObject({
     code: 1,
     err: expect.stringContaining('another version'),
   })

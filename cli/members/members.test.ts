@@ -1,13 +1,13 @@
-// `mesh invite`, `role`, `rotate-secret`, `remove` and `expel`, against real nodes.
+// `mesh members invite`, `set-role`, `rotate-secret`, `remove` and `expel`, against real nodes.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
-import { createNode, type MeshNode } from '../node/index.ts'
-import { Counter, isWhole, start } from '../node/net/trust/test-support/nodes.ts'
-import { cli } from './test-support/run-cli.ts'
+import { createNode, type MeshNode } from '../../node/index.ts'
+import { Counter, isWhole, start } from '../../node/net/trust/test-support/nodes.ts'
+import { cli } from '../test-support/run-cli.ts'
 
 test('a peer is invited, the secret is changed, and a peer is expelled', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'membership-'))
@@ -20,7 +20,7 @@ test('a peer is invited, the secret is changed, and a peer is expelled', async (
     const options = { dataDir: join(dir, name), name, control: true, logger: pino({ level: 'silent' }) }
     nodes.push(await createNode({ keep: true, ...options, ...(invite && { invite }) }))
   }
-  const mesh = (on: string, ...argv: string[]) => cli([...argv, '--data-dir', join(dir, on)])
+  const mesh = (on: string, ...argv: string[]) => cli(['members', ...argv, '--data-dir', join(dir, on)])
   const invite = async (on: string, ...argv: string[]): Promise<string> =>
     JSON.parse((await mesh(on, 'invite', '--json', ...argv)).out).invite
   await start('a')
@@ -29,18 +29,18 @@ test('a peer is invited, the secret is changed, and a peer is expelled', async (
   await start('c', ofB)
   await start('d', ofB)
   const id = ofB.slice(6, 14)
-  expect((await mesh('d', 'invite', 'list')).out).toMatch(
+  expect((await mesh('d', 'invites')).out).toMatch(
     new RegExp(`\n${id} +open +host +2 of 3 +1 h 59 min +b +c, d\n$`),
   )
-  expect(JSON.parse((await mesh('d', 'invite', 'list', '--all', '--json')).out)).toHaveLength(2)
-  expect(await mesh('a', 'invite', 'withdraw', id)).toMatchObject({ code: 0 })
-  expect((await mesh('a', 'invite', 'list')).out).toContain('no open invite')
-  expect(await cli(['invite', '--data-dir', join(dir, 'a'), 'list'])).toMatchObject({ code: 0 })
+  expect(JSON.parse((await mesh('d', 'invites', '--all', '--json')).out)).toHaveLength(2)
+  expect(await mesh('a', 'withdraw', id)).toMatchObject({ code: 0 })
+  expect((await mesh('a', 'invites')).out).toContain('no open invite')
+  expect(await cli(['members', '--data-dir', join(dir, 'a'), 'invites'])).toMatchObject({ code: 0 })
   for (const argv of [
-    ['invite', 'withdraw', id],
+    ['withdraw', id],
     ['invite', '--expires', '30'],
     ['invite', '--role', 'king'],
-    ['role', 'a', 'host'],
+    ['set-role', 'a', 'host'],
     ['expel', '--yes', 'a'],
     ['expel', '--yes', 'x'],
   ])
@@ -48,8 +48,8 @@ test('a peer is invited, the secret is changed, and a peer is expelled', async (
 
   expect(await mesh('c', 'invite')).toMatchObject({ code: 5, err: expect.stringContaining('"admin"') })
   await nodes[3]!.leave()
-  expect((await mesh('a', 'role', 'd', 'call')).out).toBe('d has the role call.\n')
-  expect((await mesh('a', 'members')).out).toMatch(/\nd .* left .* call /)
+  expect((await mesh('a', 'set-role', 'd', 'call')).out).toBe('d has the role call.\n')
+  expect((await mesh('a')).out).toMatch(/\nd .* left .* call /)
   expect((await mesh('a', 'rotate-secret')).out).toMatch(/has a new secret.*The admins are a, b\./s)
   const said = (await mesh('a', 'expel', '--yes', 'b')).out.replaceAll(/\s+/g, ' ')
   for (const words of [
@@ -69,7 +69,7 @@ test('a dead peer is removed by an admin, a running one by itself, and the last 
   await isWhole([a, b, c])
   await a.actor(Counter, 'n').increment()
   const remove = ({ dataDir }: typeof a, ...peer: string[]) =>
-    cli(['remove', '--yes', '--data-dir', dataDir, ...peer])
+    cli(['members', 'remove', '--yes', '--data-dir', dataDir, ...peer])
   await c.close()
   expect(await remove(b, 'c')).toMatchObject({ code: 5 })
   expect(await remove(a, 'c')).toMatchObject({ code: 0, out: expect.stringContaining('Fewer than three') })

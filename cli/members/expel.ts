@@ -1,9 +1,9 @@
-// `mesh expel`: removes a peer from the mesh for good, and says what it still knows.
+// `mesh members expel`: removes a peer from the mesh for good, and says what it still knows.
 
-import type { ExpelOutcome } from '../node/api/membership.ts'
-import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
-import { confirm } from './helpers/confirm.ts'
-import { wrap } from './helpers/output.ts'
+import type { ExpelOutcome } from '../../node/api/membership.ts'
+import { argument, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
+import { confirm } from '../helpers/confirm.ts'
+import { wrap } from '../helpers/output.ts'
 import { namesOf, rotationText } from './rotate-secret.ts'
 
 interface Options extends CommonOptions {
@@ -14,7 +14,7 @@ export const expelCommand: CommandSpec = {
   usage: 'expel <peer>',
   summary: 'Remove a peer from the mesh for good.',
   details:
-    '<peer> is a name or an ID; the peer may be running, lost or gone. Every member cuts its link to it, its actors are recovered, and its copies are replaced. All invites end. If it was an admin, the mesh also gets a new secret, as by "mesh rotate-secret". This cannot be undone: the machine can only join as a new peer.',
+    '<peer> is a name or an ID; the peer may be running, lost or gone. Every member cuts its link to it, its actors are recovered, and its copies are replaced. All invites end. If it was an admin, the mesh also gets a new secret, as by "mesh members rotate-secret". This cannot be undone: the machine can only join as a new peer.',
   destroys: true,
   options: (command) => {
     command.option('--force', 'do it even if some log then lacks a majority of its replicas', false)

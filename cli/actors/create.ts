@@ -1,16 +1,16 @@
-// `mesh create`: creates an actor before its first call.
+// `mesh actors create`: creates an actor before its first call.
 
-import { argument, type CommandSpec } from './helpers/command.ts'
-import { UsageError } from './helpers/errors.ts'
-import { parseActor, parseArgument } from './helpers/parse.ts'
+import { argument, type CommandSpec } from '../helpers/command.ts'
+import { UsageError } from '../helpers/errors.ts'
+import { parseActor, parseArgument } from '../helpers/parse.ts'
 
 export const createCommand: CommandSpec = {
   usage: 'create <actor> [init...]',
   summary: 'Create an actor before its first call.',
-  details: `<actor> is <type>/<name>. The first call creates an actor, too, but not after "mesh delete --keep-name". The init arguments go to its constructor; each is JSON, a bare word is a string.
+  details: `<actor> is <type>/<name>. The first call creates an actor, too, but not after "mesh actors delete --keep-name". The init arguments go to its constructor; each is JSON, a bare word is a string.
 
-  mesh create Counter/visits
-  mesh create Trainer/big '{"layers":12}'`,
+  mesh actors create Counter/visits
+  mesh actors create Trainer/big '{"layers":12}'`,
   async run(run) {
     const { dataDir } = run.options()
     const actor = argument(run, 0)

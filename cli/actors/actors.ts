@@ -1,14 +1,23 @@
 // `mesh actors`: lists every actor of the mesh with its host and its replicas. There may be millions, so each page
 // is printed when it comes.
 
-import { withNames } from '../mesh/peer-names.ts'
-import { LARGEST_PAGE } from '../node/api/actor-list.ts'
-import type { ActorStatus } from '../node/api/status.ts'
-import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
-import { UsageError } from './helpers/errors.ts'
-import { EXIT } from './helpers/exit-codes.ts'
-import { type Column, table, wrap } from './helpers/output.ts'
-import { type NameOf, peerNames } from './helpers/peers.ts'
+import { withNames } from '../../mesh/peer-names.ts'
+import { LARGEST_PAGE } from '../../node/api/actor-list.ts'
+import type { ActorStatus } from '../../node/api/status.ts'
+import type { CommandSpec, CommonOptions, Run } from '../helpers/command.ts'
+import { UsageError } from '../helpers/errors.ts'
+import { EXIT } from '../helpers/exit-codes.ts'
+import { type Column, table, wrap } from '../helpers/output.ts'
+import { type NameOf, peerNames } from '../helpers/peers.ts'
+import { createCommand } from './create.ts'
+import { deleteCommand } from './delete.ts'
+import { eraseCommand } from './erase.ts'
+import { findCommand } from './find.ts'
+import { historyCommand } from './history.ts'
+import { migrateCommand } from './migrate.ts'
+import { restartCommand } from './restart.ts'
+import { restoreCommand } from './restore.ts'
+import { stateCommand } from './state.ts'
 
 interface Options extends CommonOptions {
   readonly type?: string
@@ -19,6 +28,17 @@ interface Options extends CommonOptions {
 export const actorsCommand: CommandSpec = {
   usage: 'actors',
   summary: 'List the actors of the mesh.',
+  subcommands: [
+    findCommand,
+    stateCommand,
+    historyCommand,
+    createCommand,
+    restartCommand,
+    restoreCommand,
+    deleteCommand,
+    migrateCommand,
+    eraseCommand,
+  ],
   options: (command) => {
     command
       .option('--type <type>', 'only actors of this type')

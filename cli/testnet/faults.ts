@@ -1,8 +1,8 @@
 // `mesh testnet kill`, `freeze`, `thaw`, `start`, `cut`, `heal`: faults for the peers of a testnet, and their end.
 
-import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
-import { parsePeer } from './helpers/parse.ts'
-import { dirOption, testnetOf } from './testnet-background.ts'
+import { argument, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
+import { parsePeer } from '../helpers/parse.ts'
+import { dirOption, testnetOf } from './background.ts'
 
 /** A command for one peer. `done`: describes the peer afterwards. */
 const forPeer = (name: 'kill' | 'freeze' | 'thaw', summary: string, done: string): CommandSpec => ({

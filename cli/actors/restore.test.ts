@@ -1,8 +1,8 @@
-// `mesh rewind --at` on real processes.
+// `mesh actors restore --at` on real processes.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { createTestnet } from '../testnet/testnet.ts'
-import { cli } from './test-support/run-cli.ts'
+import { createTestnet } from '../../testnet/testnet.ts'
+import { cli } from '../test-support/run-cli.ts'
 
 const ACCOUNTS = 10_000
 const AT_ONCE = 250
@@ -12,7 +12,7 @@ test('a bad release spoils 10,000 actors and is rolled back; one command mends t
   const net = await createTestnet(3, {
     teardown: onTestFinished,
     peer: () => ({
-      actors: new URL(`./test-support/spoiling-release.ts?release=${release}`, import.meta.url).href,
+      actors: new URL(`../test-support/spoiling-release.ts?release=${release}`, import.meta.url).href,
       control: true,
     }),
   })
@@ -37,10 +37,10 @@ test('a bad release spoils 10,000 actors and is rolled back; one command mends t
   await rollOut('bad')
   expect(await payAll(1)).toBe(ACCOUNTS)
   await rollOut('good')
-  const { code, out } = await mesh(`rewind Account --at ${at} --yes --json`)
+  const { code, out } = await mesh(`actors restore Account --at ${at} --yes --json`)
   expect([code, JSON.parse(out)]).toMatchObject([0, { changed: { count: ACCOUNTS }, failed: { count: 0 } }])
   expect(await net.call(0, 'Payroll', 'all', 'runs')).toBe((2 * ACCOUNTS) / AT_ONCE)
-  const typo = await mesh(`rewind Account/nobody --at ${at} --yes`)
+  const typo = await mesh(`actors restore Account/nobody --at ${at} --yes`)
   expect([typo.code, typo.out]).toEqual([1, expect.stringContaining('no such actor')])
   expect(await payAll(0)).toBe(500 * ACCOUNTS)
 }, 600_000)
