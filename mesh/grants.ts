@@ -165,7 +165,6 @@ export const GRANTS = {
     transaction: HOSTS,
     culprit: HOSTS,
     slot: HOSTS,
-    charges: HOSTS,
     workflows: HOSTS,
     actor: HOSTS,
     save: HOSTS,

@@ -56,7 +56,7 @@ export type {
   Progress,
   VerifiedTimeline,
 } from './api/archive.ts'
-export type { CallOptions, CallSession } from './api/call-options.ts'
+export type { CallOptions } from './api/call-options.ts'
 export type {
   ActorActivated,
   BlockAppended,

@@ -2,8 +2,8 @@
 
 import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { type InternalOptions, SESSION } from '../node/actors/call/internal-options.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
-import type { CallOptions } from '../node/api/call-options.ts'
 import type { SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { around, cutPairs } from './cuts.ts'
@@ -13,7 +13,7 @@ import { SIM_ISOLATION } from './sim-thread.ts'
 const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS
 const KEY = { idempotencyKey: 'k' }
-const inSession = (n: number, floor = 1): CallOptions => ({ session: { id: 's', n, floor } })
+const inSession = (n: number, floor = 1): InternalOptions => ({ [SESSION]: { id: 's', n, floor } })
 
 async function stage(options: ActorOptions = {}, idleMs = 0) {
   /** What has happened in methods, also in runs that did not count. */
@@ -61,7 +61,12 @@ async function stage(options: ActorOptions = {}, idleMs = 0) {
   const [other, host, target, gateway] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', host, 'a')
   await at.place('b', target, 'b')
-  const begin = (from: PeerId, how: CallOptions, method: string, ...args: unknown[]): Promise<unknown> => {
+  const begin = (
+    from: PeerId,
+    how: InternalOptions,
+    method: string,
+    ...args: unknown[]
+  ): Promise<unknown> => {
     const called = at.runtimes.get(from)!.call('Ledger', 'a', method, args, how)
     called.catch(() => {}) // nobody waits for the calls of a peer that is killed
     return called
@@ -95,7 +100,7 @@ async function stage(options: ActorOptions = {}, idleMs = 0) {
     /** The wall clocks of these peers are set forward, and that has settled. */
     async leap(ms: number, peers = at.live): Promise<void> {
       for (const { clock } of peers) clock.jump(ms)
-      await end(begin(other, { session: { id: `leap ${at.mesh.clock.now}`, n: 0, floor: 0 } }, 'has', ''))
+      await end(begin(other, { [SESSION]: { id: `leap ${at.mesh.clock.now}`, n: 0, floor: 0 } }, 'has', ''))
       await at.mesh.clock.run(16_000)
     },
   }
@@ -469,21 +474,12 @@ describe('a key', () => {
 
   test('is refused if it is unfit, or where it cannot work', async () => {
     const { at, other, call, end, steps } = await stage()
-    const session = { id: 's', n: 1, floor: 1 }
     const keys = ['', 'k'.repeat(2049), '\ud800', 7, null].map((idempotencyKey) => ({ idempotencyKey }))
-    const sessions = [{ id: '' }, { n: 1.5 }, { n: '1' }, { floor: 2 }, { floor: -1 }, { flor: 1 }].map(
-      (wrong) => ({
-        session: { ...session, ...wrong },
-      }),
-    )
-    for (const how of [...keys, ...sessions, { session: null }, { ...KEY, session }])
-      expect(await call(other, how as CallOptions, 'put', 'x')).toBe('BAD_INPUT')
+    for (const how of keys) expect(await call(other, how as InternalOptions, 'put', 'x')).toBe('BAD_INPUT')
     const runtime = at.runtimes.get(other)!
-    for (const how of [KEY, { session }]) {
-      const ref = runtime.ref('Ledger', 'a').with(how)
-      const uses = [ref.send.put!('x'), ref.rewind({ record: 1 })].map(code)
-      expect(await end(Promise.all(uses))).toBe(JSON.stringify(Array(2).fill('BAD_INPUT')))
-    }
+    const ref = runtime.ref('Ledger', 'a').with(KEY)
+    const uses = [ref.send.put!('x'), ref.rewind({ record: 1 })].map(code)
+    expect(await end(Promise.all(uses))).toBe(JSON.stringify(Array(2).fill('BAD_INPUT')))
     expect(steps).toEqual([])
   })
 })
@@ -531,7 +527,7 @@ describe('a session', () => {
 
 describe('[keyed-call-survives-fencing]: a keyed call whose peer is cut off and replaced', () => {
   /** The cut begins while the method runs. */
-  async function cutOff(caller: 'gateway' | 'host' | 'other', how: CallOptions, method = 'order') {
+  async function cutOff(caller: 'gateway' | 'host' | 'other', how: InternalOptions, method = 'order') {
     const made = await stage()
     const { at, begin, hold, reached } = made
     const from = made[caller]

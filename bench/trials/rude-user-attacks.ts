@@ -20,7 +20,7 @@ const COLLIDING = Buffer.from(
 )
 
 const VISITORS = 1000
-/** Slow enough that only the cost of their work can get these attacks refused. */
+/** Slow enough to stay within `requestsPerSecond`, so these attacks leave as much work behind as one user can. */
 const POLITE_MS = 100
 
 let url: string

@@ -18,24 +18,16 @@ export interface Seed {
   readonly throws?: number | undefined
   /** For a call with an idempotency key: a hash that all its repeats share. */
   readonly key?: string | undefined
-  /** Who is charged for the work [payer-follows-work]. */
-  readonly payer?: string | undefined
 }
 
 /** In characters. A seed is stored, so no reader of calls may accept one that the reader of records refuses. */
 export const MAX_SEED_ID = 64
-export const MAX_PAYER = 72
 
 export const seed = object<Seed>({
   id: text(MAX_SEED_ID),
   at: count,
   throws: optional(count),
   key: optional(text(MAX_SEED_ID)),
-  payer: optional(text(MAX_PAYER)),
 })
-
-/** The field that work inherits from the work that causes it [payer-follows-work]. */
-export const paidBy = (payer: string | undefined): Pick<Seed, 'payer'> | undefined =>
-  payer === undefined ? undefined : { payer }
 
 export const afterThrow = (before: Seed): Seed => ({ ...before, throws: (before.throws ?? 0) + 1 })

@@ -77,8 +77,6 @@ interface AlarmExtras {
   readonly plannedAt?: number | undefined
   /** The ID of its seed. Left out if that follows from the alarm's ID and time, as for each run of an interval. */
   readonly seedId?: string | undefined
-  /** As in its seed. */
-  readonly payer?: string | undefined
   /** How many of its failures were throws. */
   readonly throws?: number | undefined
   /** It waits for a retry with the same calls, and so keeps its number. */
@@ -293,7 +291,6 @@ const alarmExtras = optional(
     trace,
     plannedAt: optional(time),
     seedId: optional(name),
-    payer: optional(name),
     throws: optional(count),
     isPaused: optional(flag),
   }),

@@ -18,8 +18,6 @@ export interface WorkflowStart {
   readonly args: Uint8Array
   readonly startedAt: number
   readonly trace?: Readonly<Record<string, string>> | undefined
-  /** As in the seeds of its steps. */
-  readonly payer?: string | undefined
 }
 
 export interface WorkflowHead extends WorkflowStart {
@@ -84,7 +82,6 @@ const start = {
   args: bytes,
   startedAt: number,
   trace: optional(record(name, name)),
-  payer: optional(name),
 }
 export const workflowHead = object<WorkflowHead>({
   ...start,

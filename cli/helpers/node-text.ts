@@ -112,7 +112,7 @@ const said = (error: unknown): string => (error instanceof Error ? error.message
 
 /** One line per event. Recoveries have {@link recoveredLines}; ordinary starts and stops of actors are not logged. */
 export const EVENT_TEXT: {
-  readonly [E in Exclude<keyof NodeEvents, `actor:${string}` | 'charged'>]: (
+  readonly [E in Exclude<keyof NodeEvents, `actor:${string}`>]: (
     detail: NodeEvents[E],
     self: string,
   ) => string

@@ -42,7 +42,6 @@ import { type ArchiveInit, Archiver } from './archive/archiver.ts'
 import { Backups } from './backup/backup.ts'
 import { CallNumbers } from './call/call-numbers.ts'
 import type { CallServices } from './call/call-services.ts'
-import { Charges } from './call/charges.ts'
 import { Client } from './call/client.ts'
 import { Cycles } from './call/cycles.ts'
 import { Exchange } from './call/exchange.ts'
@@ -167,7 +166,6 @@ export class Runtime {
   /** Which actors exist. */
   readonly directory: Directory
   readonly #cycles: Cycles
-  readonly #charges: Charges
   readonly #client: Client
   readonly #makeRef: MakeRef
   readonly #coordinator: Coordinator
@@ -273,7 +271,6 @@ export class Runtime {
       send: (to, frame) => exchange.notify(to, frame),
     })
     mesh.answer(SLOT, (name) => this.#hosting.host.places.hinted(name))
-    this.#charges = new Charges(mesh, clock, events)
     mesh.answer(MEMBER, (name) => this.#hosting.host.member(name))
     const services: CallServices = {
       mesh,
@@ -625,7 +622,6 @@ export class Runtime {
     this.#client.look()
     this.#subscriptions.close()
     this.#parts.inventories.stop()
-    this.#charges.stop()
     this.eraser.stop()
     this.archiver.stop()
     this.jobs.stop()
@@ -805,7 +801,6 @@ export class Runtime {
           return this.queries.followState({ actor, info, followChanges }, ...watcher)
         },
       }),
-      payerOf: this.#charges.payerOf,
       culprits: this.culprits,
       holdAlarm: this.#harness?.holdAlarm,
       onChange: this.#harness?.onChange,

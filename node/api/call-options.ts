@@ -28,38 +28,11 @@ export interface CallOptions {
    */
   readonly idempotencyKey?: string
   /**
-   * Does the same for a client that numbers its calls. An actor keeps one entry for all calls of a session, until 15
-   * minutes after the last one. A repeat also gets the first error. A number below an earlier `floor` is refused
-   * with `CALL_EXPIRED`.
-   */
-  readonly session?: CallSession
-  /**
-   * The user who has chosen the key or the session. Equal keys of different owners are different keys. An owner gets only
+   * The user who has chosen the key. Equal keys of different owners are different keys. An owner gets only
    * a share of an actor's room for keys, and then `TOO_MANY_KEYS`. Also without a key, the owners of an app's calls take
    * turns at a busy actor, so only the calls of one owner keep their order. 1 to 2,048 characters.
    */
   readonly keyOwner?: string
   /** If the actor does not exist, the call fails with `NOT_FOUND` and creates nothing. Not for sends (`BAD_INPUT`). */
   readonly mustExist?: boolean
-  /**
-   * For a server that charges its clients, as the gateway does. Gets the whole milliseconds, if any, for which the method
-   * has blocked its host before its first `await`. Ignored by sends, and by the calls that a worker makes.
-   */
-  readonly onCost?: (ms: number) => void
-  /**
-   * For the same kind of server. The node's event `charged` reports under this name what else the call causes, on any peer and
-   * at any later time: index rows, queries, further calls, sends, alarms and workflows. Up to 64 characters, which are stored
-   * with that work. Ignored inside an actor or a transaction.
-   */
-  readonly payer?: string
-}
-
-/** The place of a call in the session of a client. */
-export interface CallSession {
-  /** No other client may have the same one. 1 to 2,048 characters. */
-  readonly id: string
-  /** The number of the call: a whole number that rises with each new call, and stays the same in a repeat. */
-  readonly n: number
-  /** The client has the answers of all calls below this number, or has given them up. From 0 to `n`. */
-  readonly floor: number
 }

@@ -120,7 +120,7 @@ export class AmbiguousRerunError extends MeshError {
   }
 }
 
-/** The actor knows this idempotency key, or this number of the session, from a call with another method or other arguments. */
+/** The actor knows this idempotency key from a call with another method or other arguments. */
 export class KeyReusedError extends MeshError {
   override name = 'KeyReusedError'
   constructor(message: string) {
@@ -128,7 +128,7 @@ export class KeyReusedError extends MeshError {
   }
 }
 
-/** The actor's memory for idempotency keys and sessions is full, or the share of their `keyOwner`. It takes new ones as old ones expire. */
+/** The actor's memory for idempotency keys is full, or the share of their `keyOwner`. It takes new ones as old ones expire. */
 export class TooManyKeysError extends MeshError {
   override name = 'TooManyKeysError'
   constructor(message: string) {

@@ -200,7 +200,7 @@ export interface IndexStatus {
   readonly duplicates?: readonly (readonly string[])[]
 }
 
-export type QueryOptions = Pick<CallOptions, 'timeoutMs' | 'signal' | 'onCost'>
+export type QueryOptions = Pick<CallOptions, 'timeoutMs' | 'signal'>
 
 /**
  * An index of a type. A query sees every call that was answered before it began, and starts no actor.

@@ -497,8 +497,6 @@ export interface NodeEvents {
   readonly 'alarm:failed': AlarmFailure
   /** A workflow of an actor on this peer has failed, and becomes a dead letter. */
   readonly 'workflow:failed': WorkflowFailure
-  /** Estimated processor time that calls through this peer have caused since the last event, in milliseconds, by their option `payer`. */
-  readonly charged: { readonly costs: ReadonlyMap<string, number> }
   readonly warning: { readonly code: string; readonly text: string }
 }
 

@@ -42,16 +42,6 @@ export interface Watch<T> extends AsyncIterable<T>, Disposable {
    * or with ACTOR_UNAVAILABLE after the `timeoutMs` of the reference.
    */
   fresh(): Promise<void>
-  /**
-   * For a server that passes the values on to its clients, as the gateway does. Call it before the first use.
-   *
-   * - `onCost` gets the milliseconds that the method has taken at the host, also for runs that gave no new value.
-   *   That includes the calls and queries of a live query. Equal watches split them. A run that only serves a further watcher counts for that one alone.
-   *   With a live query, it also gets the watch's share of the query's present inputs, in encoded bytes.
-   * - Values are shared with all equal relays of this peer, so never change a Map, Set, Date or typed array in them.
-   * - `fresh()` waits for the changes of the actor, but runs no method that they do not concern.
-   */
-  relay(onCost?: (ms: number, inputBytes?: number) => void): void
   /** Ends it for good, and all loops over it. */
   close(): void
 }

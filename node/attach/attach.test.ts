@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
+import { type InternalOptions, ON_COST, SESSION } from '../actors/call/internal-options.ts'
 import { AppTransactions } from '../actors/transaction/app-transactions.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions, PublicError, type RefOf } from '../index.ts'
@@ -375,6 +376,18 @@ test('[detached-is-final]: a process that the mesh has forgotten repeats no call
   await holder.close()
   expect(await open).toBe('CALL_EXPIRED')
   expect(await node.actor(Purse, 'inner').add()).toBe(2)
+})
+
+test('the session of a call and the cost of a query pass through the holder', async () => {
+  const { start } = await machine()
+  const [holder, node] = [await start(), await start()]
+  const inSession: InternalOptions = { [SESSION]: { id: 'tab', n: 1, floor: 1 } }
+  for (const each of [node, holder, node])
+    expect(await each.actor(Purse, 'ada').with(inSession).add()).toBe(1)
+  const onCost = vi.fn()
+  const metered: InternalOptions = { [ON_COST]: onCost }
+  await node.index(Purse, 'byCoins').with(metered).page()
+  await soon(() => onCost.mock.lastCall?.[0]).toBeGreaterThan(0)
 })
 
 test('the gateways of all processes share their event streams, and each process answers health checks', async () => {

@@ -8,6 +8,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { once } from 'node:events'
 import { type BootId, bootId } from '../../mesh/ids.ts'
 import { forwarding, goesToNextHolder } from '../actors/call/forwarded.ts'
+import { ON_COST, SESSION } from '../actors/call/internal-options.ts'
 import { lateCall } from '../actors/call/scope.ts'
 import { toFrame } from '../actors/messages/remote-error.ts'
 import type { Committer } from '../actors/transaction/app-transactions.ts'
@@ -121,11 +122,13 @@ export class Attachment {
       throw new MeshError(ASK_NEXT_HOLDER, 'this holder is ending')
     if (call && !peer[MESH].registry?.attached.has(call.id.caller as BootId))
       throw new MeshError(REGISTER_AGAIN, 'the caller is not listed')
-    const { callback, ...rest } = sent
+    const { session, callback, ...rest } = sent
+    const back = (value: unknown) => void asked.back(value).catch(() => {})
     const options = {
       ...rest,
       ...(asked.signal && { signal: asked.signal }),
-      ...(callback && { [callback]: (value: unknown) => void asked.back(value).catch(() => {}) }),
+      ...(session && { [SESSION]: session }),
+      ...(callback && { [callback === 'onCost' ? ON_COST : callback]: back }),
     }
     const work = async () => this.#handlers[kind](body as never, options, asked)
     const inRun = run === undefined ? undefined : this.#runs.get(run)

@@ -13,9 +13,9 @@ import type { ActorKey, BootId } from '../../mesh/ids.ts'
 import { tooManyCalls } from '../actors/call/call-errors.ts'
 import { type CallIdentity, CallNumbers } from '../actors/call/call-numbers.ts'
 import { timeoutOf } from '../actors/call/client.ts'
+import { type InternalOptions, ON_COST, SESSION } from '../actors/call/internal-options.ts'
 import { REFUSAL_PAUSE_MS } from '../actors/call/outage.ts'
 import { LIVE_MS } from '../actors/watch/subscription.ts'
-import type { CallOptions } from '../api/call-options.ts'
 import {
   ActorUnavailableError,
   CallCancelledError,
@@ -54,7 +54,7 @@ export interface Request<K extends Kind = Kind> {
   readonly body: (channel: Channel) => Requests[K][0]
   /** For errors. */
   readonly what: string
-  readonly options?: CallOptions & { readonly onProgress?: ((progress: never) => void) | undefined }
+  readonly options?: InternalOptions & { readonly onProgress?: ((progress: never) => void) | undefined }
   readonly back?: Back<Requests[K][1]>
   /** Its time limit does not apply while a holder works on it, or not at all. */
   readonly lasts?: 'at the holder' | 'for ever'
@@ -274,7 +274,7 @@ export class Forwarder {
     Object.assign(open, { sentTo: channel, caller, holders: open.holders + 1 })
     this.#unsentCalls.delete(open)
     if (request.lasts) open.timer = void clearTimeout(open.timer)
-    const { signal, onCost, onProgress } = request.options ?? {}
+    const { signal, [ON_COST]: onCost, onProgress } = request.options ?? {}
     const back = request.back ?? ((value: never) => void (onCost ?? onProgress)?.(value))
     channel
       .ask(request.kind, envelope, { signal, back })
@@ -323,13 +323,14 @@ export class Forwarder {
 
 /** A holder gets only the time that is left. A query without a time limit has defaults of its own. */
 function optionsOf({ request, began }: Open): SentOptions {
-  const { signal: _, onCost, onProgress, ...options } = request.options ?? {}
+  const { signal: _, [SESSION]: session, [ON_COST]: onCost, onProgress, ...options } = request.options ?? {}
   const isTimed = !request.lasts && (request.kind === 'call' || options.timeoutMs !== undefined)
   const timeoutMs = timeoutOf(options)
   const leftMs = Math.max(1, timeoutMs - Math.floor(performance.now() - began))
   return {
     ...options,
     ...(isTimed && timeoutMs < NO_LIMIT_MS && { timeoutMs: leftMs }),
+    ...(session && { session }),
     ...((onCost ?? onProgress) && { callback: onCost ? 'onCost' : 'onProgress' }),
   }
 }

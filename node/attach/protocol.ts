@@ -3,6 +3,7 @@
 import type { Referent } from '../../checkpoint/records/reference.ts'
 import type { BootId } from '../../mesh/ids.ts'
 import type { Forwarded } from '../actors/call/forwarded.ts'
+import type { CallSession } from '../actors/call/internal-options.ts'
 import type { Selection } from '../actors/messages/query-requests.ts'
 import type { ErrorFrame } from '../actors/messages/remote-error.ts'
 import type { Commit } from '../actors/transaction/app-transactions.ts'
@@ -94,8 +95,9 @@ export const METHODS = {
 } as const satisfies Partial<Record<keyof MeshNode, string>>
 export type Method = keyof typeof METHODS
 
-/** Options without their signal and their callback, which the channel carries. `callback`: the name of that. */
-export type SentOptions = Omit<CallOptions, 'signal' | 'onCost'> & {
+/** Options as plain data. The channel carries their signal and their callback, which `callback` names. */
+export type SentOptions = Omit<CallOptions, 'signal'> & {
+  readonly session?: CallSession
   readonly callback?: 'onCost' | 'onProgress'
 }
 

@@ -40,7 +40,6 @@ const EVENTS: Readonly<Record<keyof NodeEvents, true>> = {
   'alarm:failed': true,
   'workflow:failed': true,
   audit: true,
-  charged: true,
   fenced: true,
   'head:changed': true,
   'peer:joined': true,
@@ -103,7 +102,6 @@ export class NodeEventSource {
       alarmFailed: ({ actor, id, method, attempt, willRetry, error }) =>
         this.emit('alarm:failed', { ...nameOf(actor), id, method, attempt, willRetry, error }),
       workflowFailed: ({ actor, ...event }) => this.emit('workflow:failed', { ...nameOf(actor), ...event }),
-      charged: (costs) => this.emit('charged', { costs }),
       started: ({ restored, ...event }) => this.emit('actor:activated', { ...here(event), restored }),
       strayed: ({ error, ...event }) => this.emit('actor:error', { ...here(event), error }),
       passivated: (event) => this.emit('actor:passivated', here(event)),

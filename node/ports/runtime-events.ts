@@ -31,8 +31,6 @@ export interface RuntimeEvents {
     readonly epoch: number
     readonly error: unknown
   }) => void
-  /** Milliseconds by payer. */
-  readonly charged?: (costs: ReadonlyMap<string, number>) => void
   readonly sendFailed?: (event: SendFailed) => void
   readonly alarmFailed?: (event: AlarmFailed) => void
   readonly workflowFailed?: (event: Pick<AlarmFailed, 'actor' | 'id' | 'method' | 'error'>) => void

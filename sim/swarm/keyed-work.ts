@@ -3,6 +3,7 @@
 // the end all are repeated until they are answered. Then each token must be there once, where all its answers said.
 
 import { actorKey } from '../../mesh/ids.ts'
+import { SESSION } from '../../node/actors/call/internal-options.ts'
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
@@ -124,7 +125,7 @@ export class KeyedWork {
     const floor = Math.min(token, ...[...this.#open].map((open) => open.token))
     const options = {
       timeoutMs: this.#profile.callTimeoutMs,
-      ...(isInSession ? { session: { id: 'one', n: token, floor } } : { idempotencyKey: String(token) }),
+      ...(isInSession ? { [SESSION]: { id: 'one', n: token, floor } } : { idempotencyKey: String(token) }),
     }
     let places: Places = [-1, -1]
     try {

@@ -524,20 +524,14 @@ test('a large cascade spares the records that have got another parent before its
   expect(await census(mesh.node)).toEqual({ user: 1, account: 1, session: 1, folder: 1 })
 })
 
-test('a method can call Better Auth at the cost of its user, and a transaction of the mesh cannot', async () => {
+test('a method can call Better Auth, and a transaction of the mesh cannot', async () => {
   class Desk extends Actor {
     async enrol(name: string): Promise<string> {
       return (await signUp(auth, name)).id
     }
   }
   const { mesh, auth, internalAdapter } = await start(3, { Desk })
-  let paidMs = 0
-  mesh.node.on('charged', ({ costs }) => {
-    paidMs += costs.get('eve') ?? 0
-  })
-  const id = await mesh.node.actor(Desk, 'a').with({ payer: 'eve' }).enrol('ada')
-  await mesh.advance('1s')
-  expect(paidMs).toBeGreaterThan(4.5) // the fixed price of a transaction with three calls
+  const id = await mesh.node.actor(Desk, 'a').enrol('ada')
   for (const write of [
     () => internalAdapter.deleteUser(id),
     () => internalAdapter.updateUserByEmail('ada@example.com', { name: 'Eve' }),

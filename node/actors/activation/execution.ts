@@ -30,7 +30,6 @@ import { BadInputError, CallTimeoutError } from '../../api/errors.ts'
 import { type RunSpan, tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import { dropped } from '../call/call-errors.ts'
-import { type Payer, PRICE_MS } from '../call/charges.ts'
 import { seedOf } from '../call/keys.ts'
 import { GRACE_MS, NestedCalls } from '../call/nested-calls.ts'
 import { type CallKind, isFinished, type RunOutcome, ruleFor } from '../call/repeat-rules.ts'
@@ -70,9 +69,6 @@ import { encodeWithin, endOf, endTrial, replacementIn, replacing, withAlarms } f
 /** Replaces the result of a send, which nobody gets. A target may have many senders, and remembers a call of each. */
 const NOTHING = new Uint8Array()
 
-/** A call of the app may write this much beside its arguments without a charge, so most calls cause no further message. */
-const SMALL_CHANGE_BYTES = 4096
-
 /** Undefined if the work is done. */
 export type Later = Promise<void> | undefined
 
@@ -106,27 +102,6 @@ async function inTransaction(
   returned: Outcome | Promise<Outcome>,
 ): Promise<Outcome> {
   return (await calls.outcomeOf(returned)) ?? { error: toFrame(calls.failure!.error ?? aborted()) }
-}
-
-/** The app has paid for its own call and for that one's answer, which also brings it the method's time (`onCost`). */
-function chargeRun(
-  { charge }: Payer,
-  { seed, args }: CallFrame,
-  ranMs: number,
-  isJoined: boolean,
-  returned: Outcome | Promise<Outcome>,
-): void {
-  const isOfApp = seed.id === ''
-  if (isJoined) charge(PRICE_MS.transaction)
-  if (!isOfApp) charge(PRICE_MS.call + ranMs + args.length * PRICE_MS.byte)
-  after(returned, (outcome) => {
-    if ('error' in outcome) return
-    const changed = outcome.patches?.length ?? 0
-    charge(
-      (isOfApp ? changed - args.length - SMALL_CHANGE_BYTES : changed + outcome.result.length) *
-        PRICE_MS.byte,
-    )
-  })?.catch(() => {}) // The executor was lost.
 }
 
 function withoutResult(ran: Outcome | Promise<Outcome>): Outcome | Promise<Outcome> {
@@ -357,19 +332,23 @@ export class Execution {
       return !isOver() && !job.cancellation.isCancelled
     }
     const isPatient = !hasCaller(job) || isSend(job.frame.id) || job.isEntered === true
-    return checkChange(this.#init, {
-      by: 'call',
-      work: job.frame,
-      charge: services.payerOf(job.frame.seed.payer)?.charge,
-      patches,
-      taskQueue,
-      isWanted,
-      isPatient,
-      partners,
-      awaitMove: () => Object.assign(job, { awaitsMove: true }),
-    })?.then((end) => {
-      job.endClaim = end
-    })
+    const since = services.clock.now()
+    try {
+      return checkChange(this.#init, {
+        by: 'call',
+        work: job.frame,
+        patches,
+        taskQueue,
+        isWanted,
+        isPatient,
+        partners,
+        awaitMove: () => Object.assign(job, { awaitsMove: true }),
+      })?.then((end) => {
+        job.endClaim = end
+      })
+    } finally {
+      job.costMs += services.clock.now() - since // A quick method can have a slow index function.
+    }
   }
 
   /** A write whose change the indexes refuse counts as having thrown. */
@@ -567,9 +546,7 @@ export class Execution {
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
     const stored = joined?.stored ?? (info.localReads ? undefined : log.taskQueue)
     const lists = kind === 'read' && stored ? listsOf(stored, services.makeRef) : undefined
-    const payer = services.payerOf(job.frame.seed.payer)
     const scope: CallScopeInit = {
-      payer,
       calls,
       seed: calls?.init.seed,
       lowWaterMarks: resumes ? { own: 0, all: 0 } : lowWaterMarks, // the frame's marks belong to another caller
@@ -588,7 +565,7 @@ export class Execution {
     if (calls === undefined)
       Object.assign(scope, joined?.scope ?? this.#init.entered().scopeOf(job, goesOn, isOver))
     job.calls = scope.calls
-    taskQueue?.runsFor(scope)
+    taskQueue?.runsFor(scope.seed)
     const since = services.clock.now()
     job.runsSince = since
     const run = (): Outcome | Promise<Outcome> => {
@@ -596,9 +573,7 @@ export class Execution {
       const ran = executor.run({ kind, method, args, base, scope })
       const returned = job.frame.dropsResult ? withoutResult(ran) : ran
       mark(actor, method)
-      const ranMs = services.clock.now() - since
-      job.costMs = Math.floor(ranMs)
-      if (payer !== undefined) chargeRun(payer, job.frame, ranMs, joined !== undefined, returned)
+      job.costMs = services.clock.now() - since
       if (joined) return inTransaction(joined.calls, returned)
       if (returned instanceof Promise) return this.#unlessDropped(job, returned)
       job.hasReturned = 'result' in returned
@@ -852,7 +827,8 @@ export class Execution {
       jobs.addBytes(job, bytes)
       this.#largeMethods = (this.#largeMethods ?? new Set<string>()).add(job.frame.method)
     }
-    const charged = job.costMs > 0 ? { ...answer, costMs: job.costMs } : answer
-    output.answer(charged, gate, (final) => jobs.answer(job, final))
+    const costMs = Math.floor(job.costMs)
+    const timed = costMs > 0 ? { ...answer, costMs } : answer
+    output.answer(timed, gate, (final) => jobs.answer(job, final))
   }
 }

@@ -6,11 +6,9 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
-import { weigh } from '../../../checkpoint/records/pieces.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'
 import type { Origin } from '../../api/running-call.ts'
-import { type Payer, PRICE_MS } from '../call/charges.ts'
 import { besideCalls } from '../call/scope.ts'
 import { Footprint } from '../execute/footprint.ts'
 import { encodeEntries, entriesIn, stateAfter } from '../execute/index-entries.ts'
@@ -29,8 +27,6 @@ export interface ProposedChange extends Claimant {
   readonly work: Omit<Origin, 'actor'>
   readonly patches: Uint8Array | undefined
   readonly taskQueue: readonly TaskQueueChange[]
-  /** Gets the price of its rows. */
-  readonly charge?: Payer['charge'] | undefined
 }
 
 type Parts = Pick<ActorParts, 'entry' | 'info' | 'services'>
@@ -44,7 +40,7 @@ export function checkChange(parts: ActorParts, change: ProposedChange): Claiming
   if (!creates && (log.absence !== undefined || patches === undefined)) return undefined
   const patch = patches && decodePatch(patches, services.makeRef)
   const kept: KeptEntries = creates ? new Map() : sparedBy(log, patch)
-  const comparison = { work: change.work, charge: change.charge, mayStayUnfit: by === 'hook', kept }
+  const comparison = { work: change.work, mayStayUnfit: by === 'hook', kept }
   const claiming = check(
     parts,
     creates ? undefined : log.state,
@@ -95,13 +91,8 @@ export const addedIn = (keys: readonly IndexKeys[]): readonly AddedKeys[] =>
 
 const areEqual = (a: Entries, b: Entries): boolean => Buffer.compare(encodeEntries(a), encodeEntries(b)) === 0
 
-/** The replicas of an index receive and compare all entries of an actor, however few of them have changed. */
-const priceOf = (entries: Entries | Error): number =>
-  entries instanceof Error ? 0 : entries.size * PRICE_MS.row + weigh(entries, Infinity) * PRICE_MS.rowByte
-
 interface Comparison {
   readonly work: ProposedChange['work'] | undefined
-  readonly charge?: ProposedChange['charge']
   readonly mayStayUnfit?: boolean
   /** Otherwise, indexes that are not unique may be left out. */
   readonly needsAll?: boolean
@@ -111,10 +102,10 @@ interface Comparison {
 
 /** An undefined state: the actor does not exist. Throws BadInputError. */
 export function keysOf(
-  { info, entry, services: { clock } }: Parts,
+  { info, entry }: Parts,
   before: object | 'unreadable' | undefined,
   after: object | undefined,
-  { work, charge, mayStayUnfit, needsAll, kept }: Comparison,
+  { work, mayStayUnfit, needsAll, kept }: Comparison,
 ): readonly IndexKeys[] {
   const name = nameOfActor(entry.key)
   const origin = work && { actor: entry.key, method: work.method, args: work.args }
@@ -122,9 +113,7 @@ export function keysOf(
     state ? besideCalls(() => entriesIn(index, state, name, reads), { origin }) : new Map()
   const make = (index: IndexInfo) => {
     const reads = kept && new Footprint()
-    const since = clock.now()
     const has = entriesOf(index, after, reads)
-    charge?.(clock.now() - since + priceOf(has))
     if (reads && has instanceof Map && has.size >= MANY_ENTRIES)
       kept.set(index, { encoded: encodeEntries(has), reads })
     return { index, has }

@@ -65,7 +65,7 @@ export interface Job {
   isQueued: boolean
   /** When its method began; undefined if it has not begun. */
   runsSince: number | undefined
-  /** The whole milliseconds that its method ran before it returned or awaited. */
+  /** The milliseconds that its method ran before it returned or awaited, and those of the index functions for its change. */
   costMs: number
   /** What it has in the backlog beside its arguments. */
   heldBytes: number

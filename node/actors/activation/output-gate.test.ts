@@ -70,7 +70,7 @@ test('an unknown option is refused, however the call is made', async () => {
   const { runtime } = (await peers('a')).node('a')
   const options = { durable: true } as object
   const refusal =
-    'options.durable does not exist. The options are durability, idempotencyKey, keyOwner, maxRetries, mustExist, onCost, payer, session, signal, timeoutMs'
+    'options.durable does not exist. The options are durability, idempotencyKey, keyOwner, maxRetries, mustExist, signal, timeoutMs'
   expect(() => runtime.ref(Counter, 'x').with(options)).toThrow(refusal)
   await expect(runtime.call('Counter', 'x', 'get', [], options)).rejects.toThrow(refusal)
 })

@@ -8,7 +8,6 @@ import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { RuntimeLimits } from '../../limits/runtime-limits.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { RuntimeEvents } from '../../ports/runtime-events.ts'
-import type { Charges } from '../call/charges.ts'
 import type { Waits } from '../call/waits.ts'
 import type { Context } from '../execute/context.ts'
 import type { OpenExecutor } from '../execute/executor.ts'
@@ -79,7 +78,6 @@ export interface HostServices {
   /** The committed registry refuses this caller's calls for ever. */
   readonly isGone: (caller: CallerId) => boolean
   readonly taskQueue: TaskQueueServices
-  readonly payerOf: Charges['payerOf']
   readonly indexing: Indexing
   readonly coordinator: Coordinator
   readonly shapes: Shapes

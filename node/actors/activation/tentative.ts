@@ -78,7 +78,7 @@ export class Tentative {
 
   /** Adds the change of a call that has returned. Throws, and adds nothing, if it is too large or an index refuses it. */
   add(
-    { method, args, seed }: Pick<CallFrame, 'method' | 'args' | 'seed'>,
+    { method, args }: Pick<CallFrame, 'method' | 'args'>,
     patches: Uint8Array | undefined,
     tasks: readonly TaskQueueChange[],
   ): void {
@@ -91,7 +91,6 @@ export class Tentative {
       const before = log.absence ? undefined : log.state
       const keys = keysOf(this.#parts, before, isDeleted ? undefined : after, {
         work: { method, args },
-        charge: services.payerOf(seed.payer)?.charge,
         needsAll: true,
       })
       this.keys = keys.filter(({ index }) => index.isUnique)

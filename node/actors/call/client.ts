@@ -5,7 +5,6 @@ import { isBytes, isError } from '../../../checkpoint/realms.ts'
 import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
-import { paidBy } from '../../../checkpoint/records/seed.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
@@ -31,12 +30,12 @@ import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep, tooManyCalls, tooManyNestedCalls } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
-import { payerId } from './charges.ts'
 import { goesToNextHolder, takeForwarded } from './forwarded.ts'
+import { type InternalOptions, ON_COST } from './internal-options.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { REFUSAL_PAUSE_MS } from './outage.ts'
 import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
-import { type CallScope, currentPayer, currentScope, refuseLateCall } from './scope.ts'
+import { type CallScope, currentScope, refuseLateCall } from './scope.ts'
 import type { Target } from './target.ts'
 import { encodeArguments } from './target.ts'
 import { Unanswered } from './unanswered.ts'
@@ -228,7 +227,7 @@ export class Client {
     target: Target,
     method: string,
     args: Arguments,
-    options: CallOptions,
+    options: InternalOptions,
   ): OutgoingCallInit {
     this.#services.checkOpen()
     if (scope === undefined) checkCaller(this.#services.mesh, 'a call')
@@ -265,11 +264,7 @@ export class Client {
       ...(leftMs < timeoutMs && { isForAnother: true as const }),
       ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
-      ...(options.onCost && how === 'call' && { onCost: options.onCost }),
-      ...(scope === undefined &&
-        paidBy(
-          options.payer === undefined ? currentPayer()?.id : payerId(this.#services.mesh, options.payer),
-        )),
+      ...(options[ON_COST] && { onCost: options[ON_COST] }),
       ...(options.mustExist && { mustExist: true as const }),
       ...(options.durability && { durability: options.durability }),
       ...(key ? { key } : options.keyOwner !== undefined && { owner: ownerOf(options) }),

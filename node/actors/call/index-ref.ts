@@ -119,7 +119,7 @@ export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): I
     watchCounts: (query = {}) => invoke.watch(countsOf(query), options) as Watch<CountsPage>,
     status: () => invoke.status(options),
     with: (more) => {
-      checkNames(more, { timeoutMs: true, signal: true, onCost: true }, 'options')
+      checkNames(more, { timeoutMs: true, signal: true }, 'options')
       return makeIndexRef(invoke, { ...options, ...more })
     },
   }

@@ -6,17 +6,15 @@ import { inspect } from 'node:util'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, ownerIn } from '../../../checkpoint/records/key-table.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import type { CallOptions, CallSession } from '../../api/call-options.ts'
+import type { CallOptions } from '../../api/call-options.ts'
 import { BadInputError } from '../../api/errors.ts'
-import { checkNames } from '../../api/option-names.ts'
 import type { CallFrame } from '../messages/frames.ts'
+import { type InternalOptions, SESSION } from './internal-options.ts'
 
 /** Room for a user's ID and the key that the user has chosen. */
 const MAX_LENGTH = 2048
 /** 132 bits, in base64. */
 const HASH_LENGTH = 22
-
-const SESSION: Readonly<Record<keyof CallSession, true>> = { id: true, n: true, floor: true }
 
 export const hashOf = (text: string): string => hash('sha256', text, 'base64url').slice(0, HASH_LENGTH)
 
@@ -47,16 +45,14 @@ export const ownerOf = ({ keyOwner }: CallOptions): string =>
   keyOwner === undefined ? '' : `${hashOf(`owner ${checkedText(keyOwner, 'keyOwner')}`)}.`
 
 /** Undefined for an ordinary call. Throws BadInputError. */
-export function keyOf(options: CallOptions, method: string, args: Uint8Array): CallKey | undefined {
-  const { idempotencyKey, session } = options
+export function keyOf(options: InternalOptions, method: string, args: Uint8Array): CallKey | undefined {
+  const { idempotencyKey, [SESSION]: session } = options
   if (session === undefined) {
     if (idempotencyKey === undefined) return undefined
     const name = ownerOf(options) + hashOf(`key ${checkedText(idempotencyKey, 'idempotencyKey')}`)
     return { name, isSession: false, n: 0, floor: 0, digest: digestOf(method, args) }
   }
-  if (idempotencyKey !== undefined)
-    throw new BadInputError('a call has both an idempotencyKey and a session: give one of them')
-  const { id, n, floor } = checkedSession(session)
+  const { id, n, floor } = session
   return {
     name: ownerOf(options) + hashOf(`session ${id}`),
     isSession: true,
@@ -77,11 +73,10 @@ export function derivedKey(
   return { name, isSession, n: 0, floor: 0, digest: digestOf(method, args) }
 }
 
-/** Throws BadInputError if the options have a key or a session. */
-export function refuseKey({ idempotencyKey, session }: CallOptions, why: string, instead: string): void {
-  if (idempotencyKey === undefined && session === undefined) return
-  const given = session === undefined ? 'idempotencyKey' : 'session'
-  throw new BadInputError(`${why}, so it takes no ${given}. ${instead}`)
+/** Throws BadInputError if the options have a key. */
+export function refuseKey({ idempotencyKey }: CallOptions, why: string, instead: string): void {
+  if (idempotencyKey !== undefined)
+    throw new BadInputError(`${why}, so it takes no idempotencyKey. ${instead}`)
 }
 
 function checkedText(text: unknown, what: string): string {
@@ -89,17 +84,5 @@ function checkedText(text: unknown, what: string): string {
   const given = inspect(text, { maxStringLength: 40 })
   throw new BadInputError(
     `${what} is ${given}: give a text of 1 to ${MAX_LENGTH} whole characters, such as crypto.randomUUID()`,
-  )
-}
-
-function checkedSession(session: CallSession): CallSession {
-  if (typeof session !== 'object' || session === null)
-    throw new BadInputError(`session is ${inspect(session)}: give { id, n, floor }`)
-  checkNames(session, SESSION, 'session')
-  const { id, n, floor } = session
-  checkedText(id, 'session.id')
-  if (Number.isSafeInteger(n) && Number.isSafeInteger(floor) && floor >= 0 && floor <= n) return session
-  throw new BadInputError(
-    `session has n ${inspect(n)} and floor ${inspect(floor)}: give whole numbers with 0 <= floor <= n`,
   )
 }

@@ -12,7 +12,6 @@ import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { type CallKey, placeOf } from '../../../checkpoint/records/key-table.ts'
 import { isPlain } from '../../../checkpoint/records/patches.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import { paidBy } from '../../../checkpoint/records/seed.ts'
 import { contentOf, type NestedPath, readPath, writePath } from '../../../checkpoint/records/sibling-calls.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
@@ -115,7 +114,6 @@ export class NestedCalls {
     const seed = {
       id: hashOf(`${own.id} ${own.throws ?? 0} ${before} ${to}`),
       at: own.at,
-      ...paidBy(own.payer),
     }
     this.onCall?.(id, call)
     return {

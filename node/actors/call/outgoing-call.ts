@@ -116,8 +116,6 @@ export interface OutgoingCallInit extends Outgoing {
   readonly mustExist?: true | undefined
   readonly dropsResult?: true
   readonly onCost?: (ms: number) => void
-  /** For its seed, if the app makes it. */
-  readonly payer?: string | undefined
   readonly ofStep?: true | undefined
   readonly isLastSend?: true
   readonly resumes?: CallFrame['resumes']
@@ -212,8 +210,7 @@ export class OutgoingCall implements Waiting, Listener {
     this.#services = services
     this.#init = init
     this.#deadline = services.clock.now() + init.timeoutMs
-    const seed = init.seed ?? { id: '', at: Math.floor(services.clock.wall()) }
-    this.#seed = init.payer === undefined ? seed : { ...seed, payer: init.payer }
+    this.#seed = init.seed ?? { id: '', at: Math.floor(services.clock.wall()) }
     this.#lost = init.lost ?? 0
     this.#order = services.repeats.number()
   }

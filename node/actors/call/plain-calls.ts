@@ -3,7 +3,6 @@
 
 import { decodeArguments } from '../../../checkpoint/records/codec.ts'
 import { isPlain } from '../../../checkpoint/records/patches.ts'
-import { MAX_PAYER } from '../../../checkpoint/records/seed.ts'
 import {
   amount,
   anything,
@@ -75,7 +74,6 @@ const failedSend = only({
       id: text(64),
       at: count,
       throws: where((value) => value === 1, '1'),
-      payer: optional(text(MAX_PAYER)),
     }),
   ),
   target: where(

@@ -87,19 +87,15 @@ const CALL_OPTIONS: Readonly<Record<keyof CallOptions, true>> = {
   signal: true,
   durability: true,
   idempotencyKey: true,
-  session: true,
   keyOwner: true,
   mustExist: true,
-  onCost: true,
-  payer: true,
 }
 
 /** Finds options that would otherwise be ignored, or fail with an unclear error. Throws BadInputError. */
 export function checkedOptions(options: CallOptions = {}): CallOptions {
   checkNames(options, CALL_OPTIONS, 'options')
   checkDefined(options, ['keyOwner'], 'options', 'for keys that all callers share')
-  const { signal, onCost } = options
-  if (onCost !== undefined && typeof onCost !== 'function') throw new BadInputError('onCost is no function')
+  const { signal } = options
   if (signal !== undefined && typeof signal?.addEventListener !== 'function')
     throw new BadInputError('signal is no AbortSignal: give controller.signal, or AbortSignal.timeout(5000)')
   return options

@@ -30,7 +30,6 @@ import type { Query } from '../messages/watch-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import { Cancellation } from './cancellation.ts'
-import type { Payer } from './charges.ts'
 import type { NestedCall, NestedCalls } from './nested-calls.ts'
 import type { Target } from './target.ts'
 import type { Waits } from './waits.ts'
@@ -49,32 +48,6 @@ export const besideCalls = <T>(
   work: () => T,
   { strayed, origin }: Attribution = running.getStore() ?? {},
 ): T => runAs({ open: false, strayed, origin }, work)
-
-/** The context of {@link standAlone}. */
-class PaidWork {
-  readonly open = false
-  payer: Payer | undefined
-}
-
-/** Who pays for the calls and queries of the running code. */
-export function currentPayer(): Payer | undefined {
-  const work = running.getStore()
-  return work instanceof PaidWork ? work.payer : currentScope()?.payer
-}
-
-/**
- * Makes the calls of `work` those of the app, even inside a method: they join no transaction, and are never taken for repeats.
- * That suits the storage of a library, which knows neither. The method's user still pays for them [payer-follows-work].
- */
-export async function standAlone<T>(work: () => Promise<T>, payer = currentPayer()): Promise<T> {
-  const paid = new PaidWork()
-  paid.payer = payer
-  try {
-    return await runAs(payer && paid, work)
-  } finally {
-    paid.payer = undefined // A timer or a socket may keep this context.
-  }
-}
 
 /** A call's view of its actor's state. */
 export interface CallState {
@@ -162,7 +135,6 @@ export interface CallScopeInit {
   readonly calls?: NestedCalls | undefined
   /** For a method, a step or a turn. A function, because most never need it. */
   readonly seed?: (() => Seed) | undefined
-  readonly payer?: Payer | undefined
   readonly flow?: FlowScope | undefined
   /** For a read. */
   readonly lists?: TaskQueueLists | undefined
@@ -205,7 +177,6 @@ export class CallScope implements RunningCall {
   readonly seed: (() => Seed) | undefined
   /** How many random IDs the code has drawn. Undefined until it uses any ID of its context. */
   drawn: number | undefined
-  readonly payer: Payer | undefined
   readonly flow: FlowScope | undefined
   readonly #lists: TaskQueueLists | undefined
   readonly lowWaterMarks: CallLowWaterMarks
@@ -232,7 +203,6 @@ export class CallScope implements RunningCall {
     this.watched = init.watched
     this.#outbox = init.outbox
     this.seed = init.seed
-    this.payer = init.payer
     this.flow = init.flow
     this.#lists = init.lists
     this.lowWaterMarks = init.lowWaterMarks

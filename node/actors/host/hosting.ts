@@ -55,7 +55,7 @@ export interface PeerParts
 export interface HostingInit
   extends PeerParts,
     Pick<HostInit, 'isOnDisk' | 'openExecutor' | 'onChange' | 'indexing' | 'coordinator' | 'waits'>,
-    Pick<TaskQueueServices, 'target' | 'payerOf' | 'deliver' | 'eraseLetters' | 'holdAlarm' | 'isLeaving'>,
+    Pick<TaskQueueServices, 'target' | 'deliver' | 'eraseLetters' | 'holdAlarm' | 'isLeaving'>,
     Omit<Reachable, 'present'> {
   readonly culprits: Culprits
   readonly reportUse: ReportUse

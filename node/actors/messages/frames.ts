@@ -93,7 +93,7 @@ export interface CallFrame {
 }
 
 export type Answer =
-  /** `costMs`: for the call option `onCost`. `report`: for a call of a transaction. */
+  /** `costMs`: for the call option `ON_COST`. `report`: for a call of a transaction. */
   | {
       readonly kind: 'result'
       readonly result: Uint8Array

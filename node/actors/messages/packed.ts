@@ -3,7 +3,7 @@
 
 import { FieldReader, packFields } from '../../../checkpoint/packing.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
-import { MAX_PAYER, MAX_SEED_ID, paidBy } from '../../../checkpoint/records/seed.ts'
+import { MAX_SEED_ID } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import { type CallFrame, type Frame, readFrame } from './frames.ts'
 
@@ -25,7 +25,7 @@ export function pack(body: unknown): Uint8Array | undefined {
   if (frame.kind === 'call') {
     if (!isUsual(frame) || (frame.lost !== undefined && frame.after !== undefined)) return undefined
     const { token, id, lowWaterMarks, actor, epoch, method, args, leftMs, lost, after, key, seed } = frame
-    const texts = [token, id.caller, actor, method, seed.id, seed.payer ?? '']
+    const texts = [token, id.caller, actor, method, seed.id]
     const counts = [
       id.n,
       lowWaterMarks.own,
@@ -97,15 +97,14 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const actor = reader.text() as ActorKey
   const method = reader.text()
   const seedId = reader.text()
-  const payer = reader.text()
-  if (seedId.length > MAX_SEED_ID || payer.length > MAX_PAYER) return undefined
+  if (seedId.length > MAX_SEED_ID) return undefined
   const hashes = bytes[0] === CALL_KEYED ? { name: reader.text(), digest: reader.text() } : undefined
   const id = { caller, n: reader.count(), path: '' }
   const lowWaterMarks = { own: reader.count(), all: reader.count() }
   const epoch = reader.count()
   const leftMs = reader.count()
   const asOf = reader.count()
-  const seed = { id: seedId, at: reader.count(), ...paidBy(payer || undefined) }
+  const seed = { id: seedId, at: reader.count() }
   const dropsResult = reader.count() === 1
   const lost = bytes[0] === CALL_AGAIN ? reader.count() : undefined
   const after = bytes[0] === CALL_AFTER ? reader.count() : undefined

@@ -7,9 +7,8 @@ import { outside } from '../../api/running-call.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import { about } from '../call/call-errors.ts'
 import { anySignal, unlessAborted } from '../call/cancellation.ts'
-import { PRICE_MS } from '../call/charges.ts'
 import { timeoutOf } from '../call/client.ts'
-import { currentPayer, currentScope } from '../call/scope.ts'
+import { currentScope } from '../call/scope.ts'
 import { type QueryParts, RETRY_MS } from './parts.ts'
 
 type Parts = Pick<QueryParts, 'clock' | 'turns'>
@@ -24,17 +23,6 @@ interface Read<Result> {
   readonly attempt: Attempt<Result>
   /** False for a result that may get better. It may also throw. */
   readonly isFinal?: (result: Result, waitedMs: number) => boolean
-}
-
-/** The options of a read, with its costs also going to the payer of the running work. */
-export function charged(options: QueryOptions): QueryOptions {
-  const payer = currentPayer()
-  if (payer === undefined) return options
-  const onCost = (ms: number): void => {
-    payer.charge(PRICE_MS.call + ms)
-    options.onCost?.(ms)
-  }
-  return { ...options, onCost }
 }
 
 /** Rejects with MESH_UNAVAILABLE after `timeoutMs`, and with CALL_CANCELLED. */

@@ -13,6 +13,7 @@ import { checkCaller } from '../../driver/rights.ts'
 import { Backoff, Debounce, Signal, sleep } from '../../ports/timing.ts'
 import { about } from '../call/call-errors.ts'
 import { type IndexName, type InvokeIndex, noSuchIndex, pageCursor } from '../call/index-ref.ts'
+import { type InternalOptions, ON_COST } from '../call/internal-options.ts'
 import { currentScope } from '../call/scope.ts'
 import {
   QUERY,
@@ -24,7 +25,7 @@ import {
 import { type Following, Reader, type Relay } from '../watch/reader.ts'
 import { NOT_BEGUN } from '../watch/subscription.ts'
 import { followingValue } from '../watch/values.ts'
-import { charged, persist } from './attempts.ts'
+import { persist } from './attempts.ts'
 import { rankedHosts, replicasFor } from './index-hosts.ts'
 import { digestOfResult } from './index-service.ts'
 import type { StoredPage } from './index-table.ts'
@@ -58,8 +59,7 @@ export class IndexClient implements InvokeIndex {
     this.#nextId = nextId
   }
 
-  async select(selection: Selection, given: QueryOptions): Promise<unknown> {
-    const options = charged(given)
+  async select(selection: Selection, options: QueryOptions): Promise<unknown> {
     if (selection.states) return this.#withStates(selection, options)
     const watched = currentScope()?.watched
     if (watched === undefined) return this.#resultOf(await this.#query(selection, options))
@@ -97,13 +97,13 @@ export class IndexClient implements InvokeIndex {
     })
   }
 
-  #query(selection: Selection | undefined, options: QueryOptions): Promise<Answer> {
+  #query(selection: Selection | undefined, options: InternalOptions): Promise<Answer> {
     const isFinal = (answer: QueryAnswer, waitedMs: number): boolean => {
       if (answer.ready || selection === undefined) return true
       if (waitedMs < (options.timeoutMs ?? BUILDING_MS)) return false
       throw this.#notReady(answer)
     }
-    const attempt = () => this.#attempt({ selection }, options)
+    const attempt = () => this.#attempt({ selection }, options[ON_COST])
     const answer = persist(this.#parts, { title: this.#title, options, attempt, isFinal })
     return currentScope()?.transaction?.waitFor(answer) ?? answer
   }
@@ -139,7 +139,10 @@ export class IndexClient implements InvokeIndex {
   }
 
   /** Rejects only if no later attempt can succeed. */
-  async #attempt(asked: Pick<QueryRequest, 'selection' | 'watch'>, payer?: Partial<Relay>): Promise<Attempt> {
+  async #attempt(
+    asked: Pick<QueryRequest, 'selection' | 'watch'>,
+    onCost?: Relay['onCost'],
+  ): Promise<Attempt> {
     const { requests, checkOpen, mesh } = this.#parts
     const { type, index } = this.name
     checkOpen()
@@ -152,7 +155,7 @@ export class IndexClient implements InvokeIndex {
       try {
         const timeoutMs = QUERY_MS + (asked.watch?.seen ? WATCH_WAIT_MS : 0)
         const answer = await requests.ask(boot, QUERY, { type, index, ...asked }, timeoutMs)
-        if (answer.costMs !== undefined) payer?.onCost?.(answer.costMs) // also if nobody waits any more
+        if (answer.costMs !== undefined) onCost?.(answer.costMs) // also if nobody waits any more
         if (answer.ready && !answer.isReordered)
           return asked.selection?.states ? { ...answer, isOwn: boot === mesh.boot } : answer
         if (answer.ready || answer.progress > (best?.progress ?? -1)) best = answer
@@ -202,7 +205,7 @@ export class IndexClient implements InvokeIndex {
       const awaited = awaitingFresh.length
       // Only an answer proves that a value is fresh, so the replica must not hold the request then.
       const seen = awaited > 0 || failed !== '' ? '' : (state.position ?? '')
-      const asking = this.#attempt({ selection, watch: { id, seen } }, relay)
+      const asking = this.#attempt({ selection, watch: { id, seen } }, relay?.onCost)
       const attempt = await (seen === '' ? asking : readers.waiting(interrupt.unless(asking)))
       if (attempt === undefined || isStopped) return
       if (typeof attempt === 'string' || !attempt.ready) {

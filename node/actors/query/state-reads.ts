@@ -13,10 +13,11 @@ import type { QueryOptions } from '../../api/indexes.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { about } from '../call/call-errors.ts'
 import { namesIn } from '../call/index-ref.ts'
+import { type InternalOptions, ON_COST } from '../call/internal-options.ts'
 import { currentScope, type WatchedReads } from '../call/scope.ts'
 import { NAMES_PER_BATCH } from '../messages/query-requests.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { charged, persist } from './attempts.ts'
+import { persist } from './attempts.ts'
 import { ChangeFeed } from './change-feed.ts'
 import { checkKnown, checkReader, type Followed, isUsable } from './changes.ts'
 import { type Content, decodeState, type Latest } from './feed-service.ts'
@@ -50,11 +51,10 @@ export async function readStates(
   options: QueryOptions,
 ): Promise<readonly (object | undefined)[]> {
   const { type } = followed
-  checkNames(options, { timeoutMs: true, signal: true, onCost: true }, 'options')
+  checkNames(options, { timeoutMs: true, signal: true }, 'options')
   refuseInTransaction()
   const actors = namesIn(type, names).map((name) => actorKey(type, name))
-  const paid = charged(options)
-  const attempt = () => attemptStates(parts, followed, actors, paid)
+  const attempt = () => attemptStates(parts, followed, actors, options)
   const watched = currentScope()?.watched
   const found = await (watched
     ? watchedStates(parts, watched, followed, actors)
@@ -87,7 +87,7 @@ export async function attemptStates(
   parts: QueryParts,
   followed: Followed,
   actors: readonly ActorKey[],
-  { onCost }: QueryOptions,
+  { [ON_COST]: onCost }: InternalOptions,
   /** This peer has caught up with the registry since the read began. */
   isCaughtUp = false,
 ): Promise<readonly ReadState[] | string> {

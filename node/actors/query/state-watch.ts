@@ -7,6 +7,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { ActorUnavailableError } from '../../api/errors.ts'
 import type { WatchState } from '../../api/watch.ts'
 import { Backoff, Debounce, sleep } from '../../ports/timing.ts'
+import { ON_COST } from '../call/internal-options.ts'
 import type { Following, Relay } from '../watch/reader.ts'
 import { NOT_BEGUN } from '../watch/subscription.ts'
 import type { Followed } from './changes.ts'
@@ -51,7 +52,9 @@ export function followState(
     const pause = new Backoff(...RETRY_MS)
     while (phase === 'loading' && (loaded !== heard.value || awaitingFresh.length > 0)) {
       const [change, awaited] = [heard.value, awaitingFresh.length]
-      const found = await attemptStates(parts, followed, [actor], onCost ? { onCost } : {}).catch(whyToWait)
+      const found = await attemptStates(parts, followed, [actor], onCost ? { [ON_COST]: onCost } : {}).catch(
+        whyToWait,
+      )
       why = typeof found === 'string' ? found : ''
       if (typeof found === 'string') {
         if (phase === 'loading') stale.ask()

@@ -16,7 +16,7 @@
 //   run and makes its dead letter.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import { afterThrow, paidBy, type Seed } from '../../../checkpoint/records/seed.ts'
+import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
 import {
   type AlarmEntry,
   ending,
@@ -204,15 +204,11 @@ export class Alarms {
 export const isBegun = ({ n, isPaused }: AlarmEntry): boolean => n > 0 && !isPaused
 
 /** [seed-outlasts-restore] */
-export function seedOfAlarm(
-  actor: ActorKey,
-  { id, at, plannedAt = at, seedId, throws, payer }: AlarmEntry,
-): Seed {
+export function seedOfAlarm(actor: ActorKey, { id, at, plannedAt = at, seedId, throws }: AlarmEntry): Seed {
   return {
     id: seedId ?? hashOf(JSON.stringify([actor, id, plannedAt])),
     at: Math.max(0, Math.floor(plannedAt)),
     throws,
-    ...paidBy(payer),
   }
 }
 
@@ -226,7 +222,13 @@ export function afterRun(alarm: AlarmEntry, wall: number): TaskQueueChange {
   return next === undefined ? ['gone', id] : setTo(alarm, next)
 }
 
-export const setTo = (
-  { id, every, method, args, seedId, payer }: AlarmEntry,
-  at: number,
-): TaskQueueChange => ['set', id, at, every, method, args, 0, ...ending({ seedId, ...paidBy(payer) })]
+export const setTo = ({ id, every, method, args, seedId }: AlarmEntry, at: number): TaskQueueChange => [
+  'set',
+  id,
+  at,
+  every,
+  method,
+  args,
+  0,
+  ...ending({ seedId }),
+]

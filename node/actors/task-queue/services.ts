@@ -5,7 +5,6 @@ import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { AlarmFailed, SendFailed } from '../../ports/runtime-events.ts'
-import type { Charges } from '../call/charges.ts'
 import type { Delivered } from '../call/client.ts'
 import type { OutgoingCallInit } from '../call/outgoing-call.ts'
 import type { Target } from '../call/target.ts'
@@ -39,7 +38,6 @@ export interface TaskQueueServices {
   readonly sleepers: Sleepers
   /** The actor's shard has lost a host, and has not run steadily since. */
   readonly hasCrashed: (actor: ActorKey) => boolean
-  readonly payerOf: Charges['payerOf']
   readonly meshId: () => string
   /** The ID before any restore. */
   readonly firstMeshId: () => string

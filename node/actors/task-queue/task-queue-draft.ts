@@ -13,7 +13,6 @@
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import { paidBy } from '../../../checkpoint/records/seed.ts'
 import {
   type AlarmEntry,
   ending,
@@ -28,10 +27,9 @@ import type { AlarmTime } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
 import { MAX_AHEAD_MS } from '../../ports/timing.ts'
 import { traceForLater } from '../../ports/tracing.ts'
-import { type Payer, PRICE_MS } from '../call/charges.ts'
 import { hashOf } from '../call/keys.ts'
 import { Occurrences } from '../call/nested-calls.ts'
-import type { CallScopeInit, TaskQueueLists } from '../call/scope.ts'
+import type { TaskQueueLists } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
 import { isBegun, seedOfAlarm } from './alarms.ts'
@@ -46,7 +44,7 @@ type Call = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
 /** `isDelay`: its time counts from now. */
 type Wanted = Call & { readonly isDelay: boolean }
 
-export interface TaskQueueDraftInit extends Omit<WorkflowsDraftInit, 'seedFor' | 'prepay'> {
+export interface TaskQueueDraftInit extends Omit<WorkflowsDraftInit, 'seedFor'> {
   readonly actor: ActorKey
   /** A globally unique name for a task number. */
   readonly nameOf: (n: number) => string
@@ -59,7 +57,6 @@ export class TaskQueueDraft {
   readonly info: TypeInfo
   /** That of the running work. A hook has none. */
   #seed: (() => Seed) | undefined
-  #payer: Payer | undefined
   #caused: Occurrences | undefined
   readonly #init: TaskQueueDraftInit
   /** The alarms that were changed, in their new form. Made on demand, because few calls change any. */
@@ -88,7 +85,6 @@ export class TaskQueueDraft {
       {
         ...this.#init,
         seedFor: (what, n) => this.#seedFor(what) ?? this.#init.nameOf(n),
-        prepay: (args) => this.#prepay(PRICE_MS.workflow, args),
       },
       this.changes,
       this.#setAtStart !== undefined,
@@ -96,16 +92,9 @@ export class TaskQueueDraft {
     return this.#workflows
   }
 
-  /** Names the running work, from which new work gets its seed and its payer. */
-  runsFor({ seed, payer }: Pick<CallScopeInit, 'seed' | 'payer'>): void {
+  /** Names the running work, from whose seed those of new work follow. */
+  runsFor(seed: (() => Seed) | undefined): void {
     this.#seed = seed
-    this.#payer = payer
-  }
-
-  /** [queued-work-is-prepaid]. Returns the field that the new work stores. */
-  #prepay(priceMs: number, args: Uint8Array): Pick<Seed, 'payer'> | undefined {
-    this.#payer?.charge(priceMs + args.length * PRICE_MS.byte)
-    return paidBy(this.#payer?.id)
   }
 
   /** The ID for the seed of work that the running work causes [seed-outlasts-restore]. */
@@ -117,11 +106,7 @@ export class TaskQueueDraft {
   /** Throws TaskQueueFullError. */
   send({ key, init }: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array): void {
     const { nameOf, take, wall } = this.#init
-    const seed = {
-      id: this.#seedFor(`send ${method} ${key}`) ?? nameOf(take()),
-      at: Math.floor(wall()),
-      ...this.#prepay(PRICE_MS.queued, args),
-    }
+    const seed = { id: this.#seedFor(`send ${method} ${key}`) ?? nameOf(take()), at: Math.floor(wall()) }
     this.add({ target: key, incarnation: 0, method, args, init, seed, ...traceForLater() })
   }
 
@@ -176,7 +161,7 @@ export class TaskQueueDraft {
         kept.method,
         kept.args,
         n,
-        { seedId: seedOfAlarm(this.#init.actor, kept).id, ...paidBy(kept.payer) },
+        { seedId: seedOfAlarm(this.#init.actor, kept).id },
       ])
     }
     // An alarm that stays as it is also keeps its number and its failures.
@@ -184,7 +169,7 @@ export class TaskQueueDraft {
     const time = kept === undefined || givesWay ? at : (kept.plannedAt ?? kept.at)
     const seedId =
       every === 0 && (kept && !givesWay ? kept.seedId : this.#seedFor(`alarm ${method} ${id ?? ''}`))
-    const extras = { ...traceForLater(), ...this.#prepay(PRICE_MS.queued, args), ...(seedId && { seedId }) }
+    const extras = { ...traceForLater(), ...(seedId && { seedId }) }
     this.#change(['set', own, time, every, method, args, drawn, ...ending(extras)])
     return own
   }

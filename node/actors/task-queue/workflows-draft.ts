@@ -18,8 +18,6 @@ export interface WorkflowsDraftInit extends Pick<TaskQueueServices, 'withdrawLet
   readonly take: () => number
   /** The ID for the seed of new work, which `what` describes and which has taken that number. */
   readonly seedFor: (what: string, n: number) => string
-  /** Charges for a workflow with those arguments, and gives its payer. */
-  readonly prepay: (args: Uint8Array) => Pick<WorkflowHead, 'payer'> | undefined
   /** Wall-clock milliseconds. */
   readonly wall: () => number
 }
@@ -92,7 +90,6 @@ export class WorkflowsDraft implements WorkflowsView {
       args,
       startedAt: Math.floor(wall()),
       ...traceForLater(),
-      ...this.#init.prepay(args),
     }
     this.#set(open?.isCancelled ? { ...open, next: head } : head, n)
     return true

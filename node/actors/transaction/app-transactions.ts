@@ -3,7 +3,6 @@
 // primary finishes alone.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
-import { paidBy } from '../../../checkpoint/records/seed.ts'
 import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import { Actor } from '../../api/actor.ts'
 import { ActorDiedError, BadInputError, CallCancelledError, NotFoundError } from '../../api/errors.ts'
@@ -15,7 +14,7 @@ import { sleep, within } from '../../ports/timing.ts'
 import { timeoutOf } from '../call/client.ts'
 import { hashOf, keyOf } from '../call/keys.ts'
 import { checkedOptions } from '../call/ref.ts'
-import { type CallScope, currentPayer, currentScope, refuseLateCall } from '../call/scope.ts'
+import { type CallScope, currentScope, refuseLateCall } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
 import type { Attempt } from '../messages/transaction-frames.ts'
 import { BUILT_IN, COMMIT, RECEIPTS_TYPE } from '../type/reserved.ts'
@@ -106,11 +105,7 @@ export class AppTransactions {
     client.checkTakesWork()
     const deadline = clock.now() + timeoutOf(options)
     const since = Math.floor(clock.wall())
-    const seed = {
-      id: hashOf(this.#coordinator.steps.uniqueName()),
-      at: since,
-      ...paidBy(currentPayer()?.id),
-    }
+    const seed = { id: hashOf(this.#coordinator.steps.uniqueName()), at: since }
     const transaction = new Transaction(this.#coordinator, {
       since,
       chain: [],

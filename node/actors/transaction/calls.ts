@@ -10,7 +10,6 @@
 
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import { paidBy } from '../../../checkpoint/records/seed.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { NotFoundError, ReentrantCallError } from '../../api/errors.ts'
 import type { IndexRow } from '../../api/indexes.ts'
@@ -197,7 +196,6 @@ export class TransactionCalls implements InTransaction {
       seed: {
         id: hashOf(`${own.id} ${own.throws ?? 0} ${this.#counts.next(to)} ${to}`),
         at: own.at,
-        ...paidBy(own.payer),
       },
       ended: (answer, error) => {
         const report = answer && 'report' in answer ? answer.report : undefined

@@ -7,6 +7,7 @@ import { Actor, index, type Watch, type WatchState } from '../../index.ts'
 import { CALL_SERVICE } from '../messages/frames.ts'
 import { readWatchFrame } from '../messages/watch-frames.ts'
 import { INPUT_COST_MS } from './inputs.ts'
+import { asRelay } from './reader.ts'
 
 let work = (): void => {}
 const lingering = Promise.withResolvers<void>()
@@ -313,7 +314,7 @@ test('queries share their inputs and what these cost, and leave nothing behind',
   const costs = [0, 0]
   const watches = costs.map((_, at) => {
     const watch = books.watch.both(at)
-    watch.relay((ms) => {
+    asRelay(watch, (ms) => {
       costs[at]! += ms
     })
     return see(watch).watch
@@ -344,7 +345,7 @@ test('each input has a price for its watch, its confirmations and its beats, alt
   const { runtime } = await mesh.add('a', [Till, Crowd])
   const watch = runtime.ref(Crowd, 'x').watch.taken()
   let costMs = 0
-  watch.relay((ms) => {
+  asRelay(watch, (ms) => {
     costMs += ms
   })
   const costOf = async (work: Promise<unknown>) => {

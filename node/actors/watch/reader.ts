@@ -28,8 +28,12 @@ export interface Following {
   stop(): void
 }
 
-/** See {@link Watch.relay}. */
+/** See {@link Reader.relay}. */
 export type Relay = Pick<Follower, 'onCost'>
+
+/** Each watch of a node is a {@link Reader}, but the public type has no `relay`. */
+export const asRelay = (watch: Watch<unknown>, onCost: Relay['onCost']): void =>
+  (watch as Reader).relay(onCost)
 
 export interface ReaderInit {
   readonly target: Pick<Target, 'key'>
@@ -128,7 +132,16 @@ export class Reader implements Watch<unknown> {
     }
   }
 
-  relay(onCost?: Relay['onCost']): void {
+  /**
+   * For a gateway, which passes the values on to its clients. Call it before the first use.
+   *
+   * - `onCost` gets the milliseconds that the method has taken at the host, also for runs that gave no new value.
+   *   That includes the calls and queries of a live query. Equal watches split them. A run that only serves a further watcher counts for that one alone.
+   *   With a live query, it also gets the watch's share of the query's present inputs, in encoded bytes.
+   * - Values are shared with all equal relays of this peer, so never change a Map, Set, Date or typed array in them.
+   * - `fresh()` waits for the changes of the actor, but runs no method that they do not concern.
+   */
+  relay(onCost: Relay['onCost']): void {
     if (this.#use !== undefined) throw new BadInputError('this watch is in use: call relay before subscribe')
     this.#relay = { onCost }
   }

@@ -10,7 +10,9 @@ import {
 import { Actor, type ActorClass } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
+import { type InternalOptions, ON_COST } from '../call/internal-options.ts'
 import { readWatchFrame, type ToHost, type ToWatcher } from '../messages/watch-frames.ts'
+import { asRelay } from './reader.ts'
 
 let runs = 0
 let starts = 0
@@ -351,7 +353,7 @@ describe('watchers that share a watch', () => {
     const costs = [0, 0, 0]
     const relays = [near, near, far].map((name, at) => {
       const relay = watch(name).slow()
-      relay.relay((ms) => {
+      asRelay(relay, (ms) => {
         costs[at]! += Math.round(ms)
       })
       see(relay)
@@ -361,14 +363,14 @@ describe('watchers that share a watch', () => {
     expect(costs.reduce((sum, ms) => sum + ms)).toBe(workedMs)
     costs.fill(0)
     const [newcomer, own] = [watch(far).slow(), [] as number[]]
-    newcomer.relay((ms) => own.push(Math.round(ms)))
+    asRelay(newcomer, (ms) => own.push(Math.round(ms)))
     await mesh.await(newcomer.fresh())
     expect(own).toEqual([40])
     await mesh.await(
       mesh
         .node(far)
         .runtime.ref(Shop, 'x')
-        .with({ onCost: (ms) => own.push(ms) })
+        .with({ [ON_COST]: (ms: number) => own.push(ms) } as InternalOptions)
         .slow(),
     )
     expect(own[1]).toBeGreaterThanOrEqual(39) // A call learns its time, too.

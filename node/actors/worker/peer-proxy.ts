@@ -286,7 +286,7 @@ export class PeerProxy {
   }
 
   #calling(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Calling {
-    const { timeoutMs, maxRetries, durability, idempotencyKey, session, keyOwner, mustExist } = options
+    const { timeoutMs, maxRetries, durability, idempotencyKey, keyOwner, mustExist } = options
     return {
       call: this.#next++,
       run: this.#runOfNow(),
@@ -299,7 +299,6 @@ export class PeerProxy {
         ...(durability === undefined ? {} : { durability }),
         ...(mustExist === undefined ? {} : { mustExist }),
         ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
-        ...(session === undefined ? {} : { session }),
         ...(keyOwner === undefined ? {} : { keyOwner }),
       },
     }

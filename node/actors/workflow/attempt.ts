@@ -4,13 +4,11 @@
 import { hash } from 'node:crypto'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import { paidBy } from '../../../checkpoint/records/seed.ts'
 import type { StepEntry, WorkflowHead } from '../../../checkpoint/records/workflows.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import { StepTimeoutError } from '../../api/errors.ts'
 import { type RunSpan, tracing } from '../../ports/tracing.ts'
 import { Cancellation } from '../call/cancellation.ts'
-import { type Payer, PRICE_MS } from '../call/charges.ts'
 import { hashOf } from '../call/keys.ts'
 import { GRACE_MS, NestedCalls } from '../call/nested-calls.ts'
 import { type Rule, type RunOutcome, ruleFor } from '../call/repeat-rules.ts'
@@ -50,7 +48,6 @@ export class Attempt {
   /** The step has made updates that are not stored yet. */
   hasUpdates = false
   isAborted = false
-  payer: Payer | undefined
 
   constructor(parts: WorkflowParts, wake: () => void, updated: () => void, place: Place | undefined) {
     this.#place = place
@@ -65,7 +62,7 @@ export class Attempt {
 
   /** Call it in the turn that has recorded `step`. `isLast`: no attempt would follow. Rejects if the actor ends here. */
   async run(
-    { id: workflow, key, method, trace, payer }: WorkflowHead,
+    { id: workflow, key, method, trace }: WorkflowHead,
     step: StepEntry,
     closure: number,
     limitMs: number,
@@ -74,8 +71,6 @@ export class Attempt {
     const { entry, info, log, taskQueue, services, waits } = this.#parts
     const { name, attempts: attempt } = step
     this.id = `${closure} ${attempt}`
-    this.payer = services.payerOf(payer)
-    if (this.#place !== undefined) this.payer?.charge(PRICE_MS.slot)
     const { n, lowWaterMark } = taskQueue.numberOf(step)
     await log.whenDurable(log.sequence) // [attempt-after-commit]: the next host has to know of this attempt
     if (this.#isOver) return
@@ -84,7 +79,7 @@ export class Attempt {
     const stepKey = hash('sha256', `${services.firstMeshId()} ${key} ${name}`).slice(0, 32)
     const args = encode([stepKey, attempt, this.id])
     const id = { caller: actorCaller(entry.key, entry.incarnation), n, path: '' }
-    const seed = (): Seed => ({ ...seedOfName(key, step), ...paidBy(payer) })
+    const seed = (): Seed => seedOfName(key, step)
     const calls = new NestedCalls({ root: id, seed, ofStep: true, isLast: () => this.#mayCleanUp(isLast()) })
     let isLate = false
     const timeOut = (): void => {
@@ -105,7 +100,6 @@ export class Attempt {
       {
         calls,
         seed,
-        payer: this.payer,
         lowWaterMarks: { own: 0, all: lowWaterMark },
         cancellation: this.#cancellation,
         goesOn: () => !this.#isOver,

@@ -5,7 +5,6 @@ import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { Origin } from '../../api/running-call.ts'
 import type { RuntimeEvents } from '../../ports/runtime-events.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
-import { type Payer, PRICE_MS } from '../call/charges.ts'
 import { type CallScopeInit, ownScope } from '../call/scope.ts'
 import type { Waits } from '../call/waits.ts'
 import { type Executor, type Invocation, type Outcome, versionOf } from '../execute/executor.ts'
@@ -41,7 +40,6 @@ export interface WorkflowParts {
     change: Change & {
       readonly work: Omit<Origin, 'actor'>
       readonly isWanted: () => boolean
-      readonly charge: Payer['charge'] | undefined
     },
   ) => Promise<(log: ActorLog) => void> | undefined
   /** Makes one record, in a turn. */
@@ -61,25 +59,18 @@ export interface WorkflowParts {
 
 /** Runs code of a workflow. Rejects if the executor is lost. */
 export async function invoke(
-  { entry, executor, log, services: { clock } }: WorkflowParts,
+  { entry, executor, log }: WorkflowParts,
   work: Omit<Invocation, 'base' | 'scope'>,
   scope: Partial<CallScopeInit>,
 ): Promise<Outcome> {
   mark()
-  const since = clock.now()
   const running = executor.run({
     ...work,
     base: versionOf(log),
     scope: { ...ownScope(entry.key), gate: () => log.whenDurable(log.sequence), ...scope },
   })
   mark(entry.key, work.method)
-  const { payer } = scope
-  if (payer === undefined) return running
-  payer.charge(clock.now() - since)
-  const outcome = await running
-  if ('result' in outcome)
-    payer.charge((outcome.result.length + (outcome.patches?.length ?? 0)) * PRICE_MS.byte)
-  return outcome
+  return running
 }
 
 /** A function whose change the indexes refuse counts as having thrown. Call `endClaim` after the record, or instead of it. */
@@ -89,11 +80,10 @@ export async function checked(
   outcome: Outcome,
   taskQueue: Change['taskQueue'],
   isWanted: () => boolean,
-  charge: Payer['charge'] | undefined,
 ): Promise<readonly [outcome: Outcome, endClaim?: () => void]> {
   if ('error' in outcome || !isWanted()) return [outcome]
   try {
-    const end = await check({ work, patches: outcome.patches, taskQueue, isWanted, charge })
+    const end = await check({ work, patches: outcome.patches, taskQueue, isWanted })
     return [outcome, () => end?.(log)]
   } catch (error) {
     return [{ error: toFrame(error) }]

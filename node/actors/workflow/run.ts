@@ -53,7 +53,6 @@ import type {
 import { PublicError, WorkflowCancelledError } from '../../api/errors.ts'
 import { sleep } from '../../ports/timing.ts'
 import { Cancellation } from '../call/cancellation.ts'
-import { type Payer, PRICE_MS } from '../call/charges.ts'
 import { postponedFor } from '../call/outage.ts'
 import { versionOf } from '../execute/executor.ts'
 import { Footprint, overlap } from '../execute/footprint.ts'
@@ -229,17 +228,12 @@ export class WorkflowRun {
       this.#parts,
       { kind: 'workflow', method, workflow: id, args: encode([id, args]) },
       {
-        payer: this.#payer,
         cancellation: this.#life,
         flow: { place: 'workflow', ask: (request) => this.#hear(request) },
       },
     )
     this.#ending ??= outcome
     this.wake()
-  }
-
-  get #payer(): Payer | undefined {
-    return this.#parts.services.payerOf(this.#head.payer)
   }
 
   /** Compares by identity, because a restore brings a workflow back with the same key but other steps. */
@@ -611,8 +605,8 @@ export class WorkflowRun {
     const taskQueue = this.#parts.taskQueue.draft(undefined)
     taskQueue.workflows.own = this.#head.key
     const at = this.#now
-    const cause = { seed: () => seedOfName(this.#head.key, { name, at }), payer: this.#payer }
-    taskQueue.runsFor(cause)
+    const seed = () => seedOfName(this.#head.key, { name, at })
+    taskQueue.runsFor(seed)
     let mistake: Ending | undefined
     const ask = (request: FlowRequest): Promise<Uint8Array> => {
       if (request.kind === 'mistake') mistake ??= { error: request.error, isMistake: true }
@@ -622,7 +616,7 @@ export class WorkflowRun {
     const work = { kind: 'write', method, workflow: id, closure, args: NO_ARGUMENTS } as const
     const ran = await invoke(this.#parts, work, {
       taskQueue,
-      ...cause,
+      seed,
       flow: { place: 'turn', ask },
     })
     if (mistake !== undefined) return mistake
@@ -635,7 +629,6 @@ export class WorkflowRun {
       ran,
       taskQueue.changes,
       () => !this.#isOver,
-      cause.payer?.charge,
     )
     this.#endClaim = endClaim
     if ('result' in outcome) this.#change = { patches: outcome.patches, taskQueue: taskQueue.changes }
@@ -875,7 +868,6 @@ export class WorkflowRun {
     this.attempts.clear()
     for (const { attempt } of this.#open) if (attempt !== undefined) this.attempts.add(attempt)
     if (patches !== undefined || changes.length > 0) {
-      this.#payer?.charge(PRICE_MS.workflowRecord + steps.length * PRICE_MS.step)
       this.#parts.commit(patches, changes, `#workflow ${method}`)
     }
     if (hasAdvanced && this.#suspects.size === 0) this.#clearOfSuspicion()

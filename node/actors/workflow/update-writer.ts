@@ -2,7 +2,6 @@
 
 import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { Debounce } from '../../ports/timing.ts'
-import { PRICE_MS } from '../call/charges.ts'
 import type { Outcome } from '../execute/executor.ts'
 import { STORE_UPDATES } from '../messages/flow-requests.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
@@ -51,18 +50,7 @@ export class UpdateWriter {
     for (const attempt of heard) attempt.hasUpdates = false
     const args = encodeUser([new Set(wanted.map(({ id }) => id))], 'arguments')
     const ran = await invoke(this.#parts, { kind: 'write', method, closure: STORE_UPDATES, args }, {})
-    const charge = (ms: number): void => {
-      for (const { payer } of heard) payer?.charge(ms / heard.length)
-    }
-    if ('result' in ran && ran.patches) charge(PRICE_MS.workflowRecord + ran.patches.length * PRICE_MS.byte)
-    const [outcome, endClaim] = await checked(
-      this.#parts,
-      { method },
-      ran,
-      [],
-      () => !this.#isStopped,
-      charge,
-    )
+    const [outcome, endClaim] = await checked(this.#parts, { method }, ran, [], () => !this.#isStopped)
     try {
       if (!this.#isStopped) this.#record(outcome, method, wanted, heard)
     } finally {

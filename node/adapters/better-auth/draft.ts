@@ -15,7 +15,8 @@
 
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { currentScope, standAlone } from '../../actors/call/scope.ts'
+import { currentScope } from '../../actors/call/scope.ts'
+import { outside } from '../../api/running-call.ts'
 import { BadInputError, MeshError, type MeshNode, TakenError } from '../../index.ts'
 import { AuthRecord, CONFLICT, conflict, type Expected, type Stored, type StoredReference } from './actors.ts'
 import {
@@ -70,7 +71,7 @@ const referencesOf = ({ parents }: Model, before?: Stored): StoredReference[] =>
 
 /** Makes a write. It is no part of the method, job or step that has called Better Auth, which could not begin a transaction. */
 export const asApp = <Result>(write: () => Promise<Result>): Promise<Result> =>
-  currentScope() === undefined ? write() : standAlone(write)
+  currentScope() === undefined ? write() : outside(write)
 
 /** For a `catch`: gives false if another request was first, and passes other errors on. */
 export function falseIfBeaten(error: unknown): false {

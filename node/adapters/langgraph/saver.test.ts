@@ -319,22 +319,6 @@ test('[saver-calls-stand-alone] a graph in a method goes on when the method runs
   expect((await saver.get(on('t')))?.channel_values.log).toEqual([0, 1, 2, 3].map(entry))
 })
 
-test('the user of a method pays for the checkpoints of its graph', async () => {
-  class Agent extends Actor {
-    async run(): Promise<void> {
-      await putText(saver, 't', LARGE)
-    }
-  }
-  const { mesh, saver } = await start({ Agent })
-  let paidMs = 0
-  mesh.node.on('charged', ({ costs }) => {
-    paidMs += costs.get('eve') ?? 0
-  })
-  await mesh.node.actor(Agent, 'a').with({ payer: 'eve' }).run()
-  await mesh.advance('1s')
-  expect(paidMs).toBeGreaterThan((await sizes(mesh.node)).length) // each call of a transaction costs more than 1 ms
-})
-
 test('a run reads its state once, and its further steps read none of it', async () => {
   const { mesh, saver } = await start()
   await counting(0, () => {})

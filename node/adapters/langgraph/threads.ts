@@ -11,8 +11,7 @@
 // - [latest-has-no-child] A thread goes on from a checkpoint without a child. LangGraph makes IDs from the clock, so the highest
 //   one alone would lose the turns of a server whose clock is behind.
 
-import type { Payer } from '../../actors/call/charges.ts'
-import { currentPayer, standAlone } from '../../actors/call/scope.ts'
+import { outside } from '../../api/running-call.ts'
 import type { MeshNode } from '../../index.ts'
 import {
   type Address,
@@ -58,7 +57,6 @@ export const valuesOf = (record: CheckpointRecord | TaskRecord): StoredValue[] =
 interface Waiting {
   readonly record: CheckpointRecord | TaskRecord
   readonly chunks: ChunkSet
-  readonly payer: Payer | undefined
   readonly resolve: (stored: Promise<void>) => void
 }
 
@@ -76,16 +74,14 @@ export class GraphThreads {
     const isIdle = !this.#waiting.has(record.thread)
     const queue = this.#waiting.get(record.thread) ?? []
     this.#waiting.set(record.thread, queue)
-    const written = new Promise<void>((resolve) =>
-      queue.push({ record, chunks, payer: currentPayer(), resolve }),
-    )
+    const written = new Promise<void>((resolve) => queue.push({ record, chunks, resolve }))
     if (isIdle) void this.#drain(record.thread, queue)
     return written
   }
 
   async delete(thread: string): Promise<void> {
-    await standAlone(() => this.#thread(thread).drop())
-    for (let hasMore = true; hasMore; ) hasMore = await standAlone(() => this.#thread(thread).sweep())
+    await outside(() => this.#thread(thread).drop())
+    for (let hasMore = true; hasMore; ) hasMore = await outside(() => this.#thread(thread).sweep())
   }
 
   /** The newest come first. `wanted` is how many the caller expects to take. */
@@ -111,7 +107,7 @@ export class GraphThreads {
     for (const seen = new Set<string>(); !seen.has(record.id); ) {
       seen.add(record.id)
       const query = { prefix: [checkpointName(generation, record)] as const, reverse: true, limit: 1 }
-      const { rows } = await standAlone(() => this.#history().page({ ...query, states: true }))
+      const { rows } = await outside(() => this.#history().page({ ...query, states: true }))
       const child = rows[0]?.state.record
       if (child?.kind === 'checkpoint') record = child
     }
@@ -135,7 +131,7 @@ export class GraphThreads {
     const chunks = new ChunkSet()
     await descend(values, async (hashes) => {
       const names = hashes.map((hash) => chunkName(generation, hash))
-      const states = await standAlone(() => this.#node.states(LangGraphRecord, names))
+      const states = await outside(() => this.#node.states(LangGraphRecord, names))
       const found = states.flatMap((state) => (state?.record?.kind === 'chunk' ? [state.record] : []))
       for (const { hash, chunk } of found) chunks.byHash.set(hash, chunk)
       return found.flatMap(({ chunk }) => childrenOf(chunk))
@@ -146,7 +142,7 @@ export class GraphThreads {
   async #drain(thread: string, queue: Waiting[]): Promise<void> {
     while (queue.length > 0) {
       const group = queue.splice(0)
-      const stored = standAlone(() => this.#store(thread, group), group[0]?.payer) // [saver-calls-stand-alone]
+      const stored = outside(() => this.#store(thread, group)) // [saver-calls-stand-alone]
       for (const { resolve } of group) resolve(stored)
       await Promise.allSettled([stored])
     }
@@ -185,7 +181,7 @@ export class GraphThreads {
   }
 
   #generation(thread: string): Promise<string | undefined> {
-    return standAlone(() => this.#thread(thread).generation())
+    return outside(() => this.#thread(thread).generation())
   }
 
   #thread(thread: string) {
@@ -222,7 +218,7 @@ interface Page {
 async function* paged(read: (after: string | undefined) => Promise<Page>): AsyncGenerator<RecordState> {
   let after: string | undefined
   do {
-    const { rows, next } = await standAlone(() => read(after))
+    const { rows, next } = await outside(() => read(after))
     for (const { state } of rows) yield state
     after = next
   } while (after !== undefined)

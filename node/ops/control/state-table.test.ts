@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
+import { type InternalOptions, ON_COST } from '../../actors/call/internal-options.ts'
 import { TooLargeError } from '../../api/errors.ts'
-import type { QueryOptions, StatesOf } from '../../api/indexes.ts'
+import type { StatesOf } from '../../api/indexes.ts'
 import { stateTable } from './state-table.ts'
 
 const TOO_LARGE = Symbol('too large')
@@ -8,7 +9,7 @@ const TOO_LARGE = Symbol('too large')
 /** The names are the places of the states, each of which costs that much. */
 async function tableOf(all: readonly unknown[], costMs = 0) {
   const asked: number[] = []
-  const states = async (_: string, names: readonly string[], { onCost }: QueryOptions) => {
+  const states = async (_: string, names: readonly string[], { [ON_COST]: onCost }: InternalOptions) => {
     asked.push(names.length)
     const found = names.map((name) => all[Number(name)])
     if (found.includes(TOO_LARGE)) throw new TooLargeError('too large')

@@ -6,6 +6,7 @@
 import { types } from 'node:util'
 import { isMap, isSet } from '../../../checkpoint/realms.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
+import { type InternalOptions, ON_COST } from '../../actors/call/internal-options.ts'
 import { TooLargeError } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { toReadable } from './readable.ts'
@@ -14,7 +15,7 @@ const MOST_COLUMNS = 30
 /** Of a cell or a title. */
 const MOST_CHARACTERS = 100
 const LARGEST_PORTION = 8
-/** In the milliseconds of `onCost`: about 20 MB of states end a table, and 2 MB make it costly. */
+/** In the milliseconds of `ON_COST`: about 20 MB of states end a table, and 2 MB make it costly. */
 const COST_MS = { most: 400, cheap: 40 }
 const TIMEOUT_MS = 15_000
 
@@ -57,8 +58,9 @@ export async function stateTable(
   for (let most = LARGEST_PORTION; rows.length < names.length && costMs < COST_MS.most; ) {
     const some = names.slice(rows.length, rows.length + Math.min(most, rows.length + 1))
     const timeoutMs = Math.max(1, Math.round(deadline - performance.now()))
+    const options: InternalOptions = { timeoutMs, [ON_COST]: onCost }
     try {
-      rows.push(...(await node.states(type, some, { timeoutMs, onCost })).map(rowOf))
+      rows.push(...(await node.states(type, some, options)).map(rowOf))
     } catch (error) {
       if (!(error instanceof TooLargeError)) throw error
       most = 1 // to find the one

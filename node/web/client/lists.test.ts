@@ -4,6 +4,7 @@ import { createServer } from 'node:http'
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { createTestMesh } from '../../../testnet/in-process/index.ts'
+import { type InternalOptions, ON_COST } from '../../actors/call/internal-options.ts'
 import { Actor, endsOf, index, Relation } from '../../index.ts'
 import { createGateway, type GatewayUser, USER, type UserBudget } from '../http/index.ts'
 import { connect, SESSION } from '../http/test-support/served.ts'
@@ -230,14 +231,12 @@ test('an index that is not ready gives 503, and clients heal', async () => {
 test("a user pays for the replica's work", async () => {
   const { mesh, get } = await start({ budget: { requestsPerSecond: 1000, callMsPerSecond: 1 } })
   let costMs = 0
-  await mesh.node
-    .index(Ticket, 'mine')
-    .with({
-      onCost: (ms) => {
-        costMs += ms
-      },
-    })
-    .page()
+  const options: InternalOptions = {
+    [ON_COST]: (ms) => {
+      costMs += ms
+    },
+  }
+  await mesh.node.index(Ticket, 'mine').with(options).page()
   expect(costMs).toBeGreaterThan(0)
   // The budget has 20 ms, and refills meanwhile.
   for (let paidMs = 0; (await get('mine/page')).status !== 429; paidMs += costMs)

@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { CLIENT_BYTES } from '../../limits/memory-budget.ts'
-import { Accounts, accountOf, digestOf } from './accounts.ts'
+import { Accounts, accountOf } from './accounts.ts'
 import { type GatewayOptions, settingsOf } from './options.ts'
 import { Seats } from './seats.ts'
 import { served } from './test-support/served.ts'
@@ -126,43 +126,6 @@ describe('budgets', () => {
       expect(begun.indexOf('ada')).toBeLessThan(5)
     },
   )
-
-  it('[costly-calls-go-singly]', async () => {
-    const { accounts, budgetOf } = gatewayOn()
-    const [method, expected] = [digestOf('write'), {}]
-    const burst = async (user: string) => {
-      const budget = budgetOf(user)
-      const begin = vi.fn(() => budget.reserve(1, expected))
-      for (const _ of range(5)) void budget.inTurn('answer', begin, expected)
-      const atOnce = begin.mock.calls.length
-      await vi.advanceTimersByTimeAsync(2000)
-      return atOnce
-    }
-    expect([await burst('a'), await burst('b')]).toEqual([1, 5])
-    accounts.charge(new Map([[method + accountOf('eve', undefined), 500]]), new Map([[method, expected]]))
-    expect(await burst('c')).toBe(1)
-    vi.advanceTimersByTime(600_000)
-    expect(await burst('d')).toBe(5)
-  })
-
-  it('[debt-stops-its-method], also for a group whose user has long left', () => {
-    const { accounts, budgetOf } = gatewayOn()
-    const [dear, cheap] = [digestOf('import'), digestOf('rename')]
-    const charge = (method: string, ms: number, user = 'eve') =>
-      accounts.charge(new Map([[method + accountOf(user, 'firm'), ms]]), new Map([[method, {}]]))
-    charge(dear, 3000)
-    budgetOf('ada', 'firm').checkWork(dear)
-    for (const user of ['bob', 'joe']) charge(dear, 3000, user)
-    expect(() => budgetOf('ada', 'firm').checkWork(dear)).toThrow('Your group')
-    for (const _ of range(120)) {
-      charge(cheap, 5)
-      budgetOf('eve', 'firm').checkWork(cheap)
-      expect(() => budgetOf('eve', 'firm').checkWork(dear)).toThrow('You have used up')
-      vi.advanceTimersByTime(1000)
-    }
-    vi.advanceTimersByTime(5000)
-    budgetOf('eve', 'firm').checkWork(dear)
-  })
 })
 
 it('visitors share their group over all transports, and the app does not see the field', async () => {

@@ -1,9 +1,8 @@
-// The budgets of a gateway's users and groups. Each is known by a hash, and three hashes make the payer of a call: those of
-// its method, its user, and the group. So a charge finds its budgets days later, and no actor stores the ID of a user.
+// The budgets of a gateway's users and groups. Each is known by a hash, so that a long ID takes no more memory than a short one.
 
 import { hash } from 'node:crypto'
 import { CLIENT_BYTES } from '../../limits/memory-budget.ts'
-import { type Allowance, Budget, type Commons, type Expected, RESERVED_SHARE } from './budget.ts'
+import { type Allowance, Budget, type Commons, RESERVED_SHARE } from './budget.ts'
 import { Holdings } from './holdings.ts'
 import type { Settings, UserBudget } from './options.ts'
 import { gatewayFull } from './problems.ts'
@@ -12,14 +11,12 @@ import { gatewayFull } from './problems.ts'
 const HASH_LENGTH = 11
 /** By default, a group has the rates of this many users, and this share of the memory for clients. */
 const GROUP = { users: 4, share: 0.5 } as const
-/** [costly-calls-go-singly]: a charge for so many seconds of a user's rate, and how long it is remembered. */
-const COSTLY = { seconds: 4, forMs: 10 * 60_000 } as const
 /** For a test mesh, which must not depend on its machine. */
 const TEST_CLIENT_BYTES = 2 ** 30
 /** Unused budgets are dropped when there are this many, and whenever their number has doubled. */
 const FIRST_SWEEP = 1000
 
-export const digestOf = (text: string): string => hash('sha256', text, 'base64url').slice(0, HASH_LENGTH)
+const digestOf = (text: string): string => hash('sha256', text, 'base64url').slice(0, HASH_LENGTH)
 
 export const accountOf = (user: string, group: string | undefined): string =>
   digestOf(user) + (group === undefined ? '' : digestOf(group))
@@ -56,18 +53,6 @@ export class Accounts {
     const budget = this.#budgetOf(account)
     budget.check()
     return budget
-  }
-
-  /** `methods`: those that this gateway exposes, by their digests. Other payers belong to another gateway, or to the app. */
-  charge(costs: ReadonlyMap<string, number>, methods: ReadonlyMap<string, Expected>): void {
-    for (const [payer, ms] of costs) {
-      const method = payer.slice(0, HASH_LENGTH)
-      const expected = methods.get(method)
-      if (expected === undefined) continue
-      if (ms > COSTLY.seconds * this.#settings.budget.callMsPerSecond)
-        expected.costlyUntil = performance.now() + COSTLY.forMs
-      this.#budgetOf(payer.slice(HASH_LENGTH)).payForWork(method, ms)
-    }
   }
 
   #budgetOf(account: string): Budget {

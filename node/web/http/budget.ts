@@ -6,14 +6,10 @@
 //
 // - [answers-are-reserved] A request waits until there is room for the largest answer that its method has given.
 //   Otherwise a few bytes could ask for gigabytes before the first of them is paid.
-// - [costly-calls-go-singly] For the same reason, a user's calls of a method go one at a time until the first has had time to be
-//   charged, and for a while after one has caused seconds' worth of work.
 // - [savings-are-paced] Saved-up time is spent with pauses. Otherwise a user within the budget could take the event loop
 //   for half a second in a row. This is the peak rate beside the committed one, as in RFC 2698. It refuses only in a
 //   group, whose queue could otherwise grow faster than the pauses end.
 // - [watches-pay-apart] Other users cause the costs of a watch. These can end watches, but never keep a user from calling.
-// - [debt-stops-its-method] An import of 10,000 rows goes on to cost minutes of a user's budget. She cannot start another
-//   until that is paid off, but she can use the rest of the app. So work behind a call never takes the last savings.
 
 import { TokenBucket } from 'limiter'
 import { Fifo } from '../../scheduling/fifo.ts'
@@ -35,13 +31,6 @@ export const BYTES_OF = {
 /** What is reserved for an answer: at least, and before a method's first one. */
 export const ANSWER_BYTES = { least: 256 * KIB, unknown: 512 * KIB } as const
 
-/**
- * [debt-stops-its-method], in seconds of `callMsPerSecond`: the savings that are kept for other calls, the debt that stops
- * a method, and the most that it can owe. An alarm that repeats for a year must not keep its method closed for the next.
- * A group pays only for the first part of a member's debt, or one import would close the method for a whole tenant.
- */
-const DEBT_SECONDS = { kept: 4, tolerated: 4, shared: 40, most: 3600 } as const
-const REPAY_MS = 1000
 /** A group has one unanswered call for this much of its `callMsPerSecond`. Otherwise a thousand could begin before one is paid. */
 const GROUP_MS_PER_CALL = { usual: 3, short: 50 } as const
 export const RESERVED_SHARE = 0.25
@@ -103,7 +92,7 @@ class Rate {
     this.#bucket = fullBucket(intervals * limits[name], limits[name], interval)
   }
 
-  get savings(): number {
+  get #savings(): number {
     this.#bucket.drip()
     return this.#bucket.content
   }
@@ -137,13 +126,8 @@ class Rate {
 
   /** A debt that is deeper than the savings were stays with the member. Otherwise one burst could stop a whole tenant. */
   pay(tokens: number): void {
-    this.#ofGroup?.pay(Math.min(tokens, Math.max(0, this.savings + this.#bucket.bucketSize)))
-    this.withdraw(tokens)
-  }
-
-  /** From this bucket alone. */
-  withdraw(tokens: number): void {
-    this.#bucket.content = this.savings - tokens
+    this.#ofGroup?.pay(Math.min(tokens, Math.max(0, this.#savings + this.#bucket.bucketSize)))
+    this.#bucket.content = this.#savings - tokens
   }
 
   /** Pays a time that a host has measured by its clock. Its process may have been paused, which must not cost minutes. */
@@ -194,8 +178,6 @@ class PacedRate extends Rate {
 export interface Expected {
   /** The largest so far [answers-are-reserved]. */
   answerBytes?: number
-  /** As `performance.now()`. Undefined until its first reservation has ended [costly-calls-go-singly]. */
-  costlyUntil?: number
 }
 
 export const answerBytesOf = (expected?: Expected): number => expected?.answerBytes ?? ANSWER_BYTES.unknown
@@ -233,10 +215,7 @@ export class Budget {
   readonly #limits: Allowance
   readonly #answers: Commons['answers']
   readonly #turns = new Fifo<Turn>()
-  /** Milliseconds by method [debt-stops-its-method]. */
-  readonly #debts = new Map<string, number>()
   #timer: NodeJS.Timeout | undefined
-  #repayment: NodeJS.Timeout | undefined
   #reserved = 0
   #reservations = 0
   /** Its first turn is in the queue of its group. */
@@ -259,7 +238,7 @@ export class Budget {
   /** Whether a new budget would be the same. */
   get isUnused(): boolean {
     const rates = [this.requests, this.bytes, this.callMs, this.watchMs, this.newActors]
-    return this.holdings.isEmpty && this.#debts.size === 0 && rates.every(({ isFull }) => isFull)
+    return this.holdings.isEmpty && rates.every(({ isFull }) => isFull)
   }
 
   /** Throws RequestRefused unless the rates allow another request. */
@@ -289,43 +268,11 @@ export class Budget {
     return this.holdings.hold(first)
   }
 
-  /** Pays for work that a call of that method has caused [debt-stops-its-method]. */
-  payForWork(method: string, ms: number): void {
-    const [rate, before] = [this.#limits.callMsPerSecond, this.#debts.get(method) ?? 0]
-    this.#debts.set(method, Math.min(DEBT_SECONDS.most * rate, before + ms))
-    this.#repay()
-    this.group?.payForWork(method, Math.min(ms, Math.max(0, DEBT_SECONDS.shared * rate - before)))
-  }
-
-  /** Throws RequestRefused while the work of that method is not paid off. */
-  checkWork(method: string): void {
-    const seconds = (this.#debts.get(method) ?? 0) / this.#limits.callMsPerSecond - DEBT_SECONDS.tolerated
-    if (seconds > 0) throw beyond(this.#limits, 'callMsPerSecond', 1000 * seconds)
-    this.group?.checkWork(method)
-  }
-
-  /** Small debts come first, so that cheap methods stay open. */
-  #repay(): void {
-    const kept = DEBT_SECONDS.kept * this.#limits.callMsPerSecond
-    for (const [method, debt] of [...this.#debts].sort((a, b) => a[1] - b[1])) {
-      const paid = Math.min(debt, Math.max(0, this.callMs.savings - kept))
-      this.callMs.withdraw(paid)
-      if (paid < debt) this.#debts.set(method, debt - paid)
-      else this.#debts.delete(method)
-    }
-    if (this.#debts.size === 0) return
-    this.#repayment ??= setTimeout(() => {
-      this.#repayment = undefined
-      this.#repay()
-    }, REPAY_MS).unref()
-  }
-
   /** [answers-are-reserved]. Returns the function to call when the answer is paid. */
-  reserve(bytes: number, expected?: Expected): () => void {
+  reserve(bytes: number): () => void {
     let isReserved = true
     const free = (): void => {
       clearTimeout(timer)
-      if (expected !== undefined) expected.costlyUntil ??= 0
       if (isReserved) this.#countReservation(bytes, -1)
       isReserved = false
     }
@@ -414,16 +361,14 @@ export class Budget {
     group.#queue({ ...turn, end })
   }
 
-  #obstacleOf({ needs, expected }: Turn): Obstacle | undefined {
+  #obstacleOf({ needs }: Turn): Obstacle | undefined {
     const deepest = this.#deepest
     if (deepest.waitMs() > 0) return deepest
     if (needs === 'request' && this.requests.waitMs(1) > 0) return this.requests
     if (needs === 'request' || needs === 'time') return undefined
     if (this.#reservations === 0) return undefined
     // Who is short of time gets one answer after the other. Many at once would stall their host, and then be paid off.
-    const isCostly = expected !== undefined && performance.now() < (expected.costlyUntil ?? Infinity)
-    const isShort =
-      isCostly || this.callMs.isAtPeak || this.callMs.isLow || (needs === 'value' && this.watchMs.isLow)
+    const isShort = this.callMs.isAtPeak || this.callMs.isLow || (needs === 'value' && this.watchMs.isLow)
     const { isGroup, heldBytes, callMsPerSecond } = this.#limits
     const mostCalls = isGroup
       ? callMsPerSecond / GROUP_MS_PER_CALL[isShort ? 'short' : 'usual']

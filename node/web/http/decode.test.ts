@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { colliding } from '../../../checkpoint/test-support/colliding.ts'
-import { decodeValue } from './decode.ts'
+import { decodeSession, decodeValue } from './decode.ts'
 import { encodeValue } from './encode.ts'
 import { RequestRefused } from './problems.ts'
 import { encodeBody } from './protocol.ts'
@@ -50,6 +50,13 @@ test('rich values survive devalue, and have a form in JSON', () => {
 
 test('a typed array is written without the rest of its buffer', () => {
   expect(encodeBody(Uint16Array.of(1, 2, 3).subarray(1, 2))).toBe(encodeBody(Uint16Array.of(2)))
+})
+
+test('a session needs an ID, whole numbers, and a floor that is not above its number', () => {
+  const id = 'a-session-of-a-client'
+  expect(decodeSession(`${id},2,1`)).toEqual({ id, n: 2, floor: 1 })
+  for (const header of [',1,1', `${id},1.5,1`, `${id},1,2`, `${id},1,-1`, `${id},${2 ** 60},0`, `${id},1`])
+    expect(() => decodeSession(header), header).toThrow(RequestRefused)
 })
 
 test('JSON is measured by the memory that it takes', () => {

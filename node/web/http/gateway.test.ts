@@ -3,6 +3,7 @@ import { get } from 'node:http'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { createTestMesh } from '../../../testnet/in-process/index.ts'
+import { type InternalOptions, SESSION } from '../../actors/call/internal-options.ts'
 import { Actor, type MeshNode, PublicError } from '../../index.ts'
 import { report } from '../../ops/metrics/instruments.ts'
 import type { MeasuredNode } from '../../ops/metrics/peer-state.ts'
@@ -62,7 +63,8 @@ test("a PublicError keeps its class through another actor, and in a session's st
   }
   const mesh = await createTestMesh({ actors: { Room, Usher } })
   onTestFinished(() => mesh.close())
-  const usher = mesh.actor(Usher, 'a').with({ session: { id: 's', n: 0, floor: 0 } })
+  const inSession: InternalOptions = { [SESSION]: { id: 's', n: 0, floor: 0 } }
+  const usher = mesh.actor(Usher, 'a').with(inSession)
   await expect(usher.pass()).rejects.toBeInstanceOf(PublicError)
   await mesh.crash(mesh.hostOf(usher))
   await expect(usher.pass()).rejects.toMatchObject({

@@ -6,16 +6,22 @@ import { isDeepStrictEqual, types } from 'node:util'
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { weigh } from '../../../checkpoint/records/pieces.ts'
 import { REFERENT } from '../../../checkpoint/records/reference.ts'
+import {
+  type CallSession,
+  type InternalOptions,
+  ON_COST,
+  SESSION,
+} from '../../actors/call/internal-options.ts'
 import { MAX_NAME } from '../../actors/call/target.ts'
 import { describeType, type TypeInfo } from '../../actors/type/type-info.ts'
-import type { CallOptions } from '../../api/call-options.ts'
+import { asRelay } from '../../actors/watch/reader.ts'
 import { BadInputError, NotFoundError, TooLargeError } from '../../api/errors.ts'
 import type { IndexQuery } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import type { Watch } from '../../api/watch.ts'
-import { Accounts, accountOf, digestOf } from './accounts.ts'
+import { Accounts, accountOf } from './accounts.ts'
 import { ANSWER_BYTES, answerBytesOf, type Budget, BYTES_OF, type Expected } from './budget.ts'
 import { decodeValue, type Encoding } from './decode.ts'
 import { encodeValue } from './encode.ts'
@@ -39,7 +45,7 @@ export interface Wish extends Omit<Access, 'exists'> {
   readonly schemas: Exposed['methods'][string]
 }
 
-export type Keys = Pick<CallOptions, 'idempotencyKey' | 'session'>
+export type Keys = { readonly idempotencyKey?: string; readonly session?: CallSession }
 
 /** What the app has said about the credentials of a request. */
 export interface Login {
@@ -97,9 +103,8 @@ export class Guard {
   /** Classes whose `allow` has read `exists`. The others are spared a round trip to the actor's host. */
   readonly #readsExists = new Set<Exposed>()
   readonly #rechecks: Rechecks
-  readonly #stopCharges: () => void
-  /** By type and method. `digest` is its part of a payer. */
-  readonly #methods = new Map<string, Expected & { readonly digest: string }>()
+  /** By type and method. */
+  readonly #methods = new Map<string, Expected>()
   /** Two generations, of which the older one is dropped as a whole. */
   #knownActors = { newer: new Set<string>(), older: new Set<string>() }
 
@@ -107,21 +112,15 @@ export class Guard {
   constructor(node: MeshNode, settings: Settings) {
     this.node = node
     this.settings = settings
-    const accounts = new Accounts(node, settings)
-    this.seats = new Seats(settings, accounts)
+    this.seats = new Seats(settings, new Accounts(node, settings))
     this.#rechecks = new Rechecks(node, settings.limits.sendTimeoutMs)
     for (const [name, exposed] of Object.entries(settings.actors))
       this.#types.set(name, { exposed, info: checkedType(node, name, exposed) })
     for (const [name, exposed] of Object.entries(settings.lists))
       this.#lists.set(name, new ServedList(node, name, exposed))
-    for (const { exposed, info } of this.#types.values())
-      for (const method of Object.keys(exposed.methods)) this.#methodOf({ type: info.name, method })
-    const byDigest = new Map(this.#methods.values().map((method) => [method.digest, method]))
-    this.#stopCharges = node.on('charged', ({ costs }) => accounts.charge(costs, byDigest))
   }
 
   close(): Promise<void> {
-    this.#stopCharges()
     this.#rechecks.close()
     return this.seats.close()
   }
@@ -260,7 +259,7 @@ export class Guard {
   async admit(asked: Asked, read: () => string | Promise<string>): Promise<Admitted> {
     const { login, budget, wish, visit } = asked
     const { version } = this.#rechecks
-    this.#checkDebts(asked)
+    if (wish.kind === 'watch') budget.watchMs.check()
     let permission = await budget.callMs.time(() => this.#allow(login.user, wish))
     const allowedAt = performance.now()
     const body = await read()
@@ -268,8 +267,8 @@ export class Guard {
     visit.whenAnswered(() => holding(0))
     const expected = this.#methodOf(wish)
     const begin = () => {
-      this.#checkDebts(asked)
-      visit.whenAnswered(budget.reserve(answerBytesOf(expected), expected))
+      if (wish.kind === 'watch') budget.watchMs.check()
+      visit.whenAnswered(budget.reserve(answerBytesOf(expected)))
       return this.argumentsOf(asked, body)
     }
     const { args, bytes } = await budget.inTurn(wish.kind === 'watch' ? 'value' : 'answer', begin, expected)
@@ -284,16 +283,10 @@ export class Guard {
     return { ...asked, ...permission, query, args, bytes, version }
   }
 
-  #methodOf({ type, method }: Pick<Wish, 'type' | 'method'>): Expected & { readonly digest: string } {
+  #methodOf({ type, method }: Wish): Expected {
     const name = `${type}/${method}`
-    if (!this.#methods.has(name))
-      this.#methods.set(name, { digest: digestOf(`${this.settings.path} ${name}`) })
+    if (!this.#methods.has(name)) this.#methods.set(name, {})
     return this.#methods.get(name)!
-  }
-
-  #checkDebts({ budget, wish }: Asked): void {
-    if (wish.kind === 'watch') budget.watchMs.check()
-    else budget.checkWork(this.#methodOf(wish).digest)
   }
 
   /** For a watch or a presence that lasts. Rejects if it has to end. */
@@ -370,7 +363,7 @@ export class Guard {
   /** Keys belong to their user: nobody can get, or block, the result of another. */
   async call(admitted: Admitted, { idempotencyKey, session }: Keys): Promise<unknown> {
     const {
-      login: { user, account },
+      login: { user },
       budget,
       wish,
       args,
@@ -382,15 +375,15 @@ export class Guard {
       return wish.exposed.read(admitted.query!, budget.callMs.payHost)
     }
     const isUnpaid = wish.mayCreate && !mustExist && !this.#payForActor(admitted)
+    const options: InternalOptions = {
+      mustExist: mustExist || isUnpaid,
+      keyOwner: JSON.stringify(['gateway', user.id]),
+      ...(idempotencyKey !== undefined && { idempotencyKey }),
+      ...(session !== undefined && { [SESSION]: session }),
+      [ON_COST]: budget.callMs.payHost,
+    }
     try {
-      return await this.node.call(wish.type, wish.name, wish.method!, args, {
-        mustExist: mustExist || isUnpaid,
-        onCost: budget.callMs.payHost,
-        payer: this.#methodOf(wish).digest + account,
-        ...(idempotencyKey !== undefined && { idempotencyKey }),
-        ...(session !== undefined && { session }),
-        keyOwner: JSON.stringify(['gateway', user.id]),
-      })
+      return await this.node.call(wish.type, wish.name, wish.method!, args, options)
     } catch (error) {
       if (!isUnpaid || !(error instanceof NotFoundError)) throw error
       if (error.executed === 'no') visit.changedNothing()
@@ -446,7 +439,7 @@ export class Guard {
   twinOf(admitted: Admitted): Watch<unknown> | undefined {
     if (admitted.query !== undefined) return undefined
     const watch = this.#watchOf(admitted)
-    watch.relay(admitted.budget.watchMs.payHost)
+    asRelay(watch, admitted.budget.watchMs.payHost)
     return watch
   }
 

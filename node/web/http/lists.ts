@@ -5,6 +5,7 @@
 
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from '@standard-schema/spec'
 import { checkRange, lastRowOf, RANGE_NAMES } from '../../actors/call/index-ref.ts'
+import { type InternalOptions, ON_COST } from '../../actors/call/internal-options.ts'
 import { MOST_ROWS } from '../../actors/messages/query-requests.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type { IndexQuery, IndexRef } from '../../api/indexes.ts'
@@ -63,7 +64,8 @@ export class ServedList {
   }
 
   read(query: IndexQuery, onCost: (ms: number) => void): Promise<unknown> {
-    const index = this.#index.with({ onCost })
+    const options: InternalOptions = { [ON_COST]: onCost }
+    const index = this.#index.with(options)
     return query.limit === undefined ? index.count(query) : index.page(query)
   }
 

@@ -2,6 +2,7 @@
 
 import { weigh } from '../../../checkpoint/records/pieces.ts'
 import { isObject } from '../../actors/execute/diff.ts'
+import { asRelay } from '../../actors/watch/reader.ts'
 import type { Watch } from '../../api/watch.ts'
 import type { Budget } from './budget.ts'
 
@@ -52,7 +53,7 @@ export function meter(
     if (before === undefined) onFirst(held)
     if (held > (before ?? 0)) orEnd(() => budget.checkRoom(before === undefined ? 'watch' : 'growth'))
   }
-  watch.relay((ms, inputBytes) => {
+  asRelay(watch, (ms, inputBytes) => {
     if (inputBytes !== undefined && !hasEnded) {
       forInputs(INPUT_COPIES * inputBytes)
       if (inputBytes > heldForInputs) orEnd(() => budget.checkRoom(held === undefined ? 'watch' : 'growth'))

@@ -1,0 +1,31 @@
+// Options of calls and queries that only the package itself gives. Their keys are symbols, which the checks for unknown
+// options do not see, so they pass through the public methods of any node. A bundler may copy this file, hence `Symbol.for`.
+
+import type { CallOptions } from '../../api/call-options.ts'
+
+export const SESSION: unique symbol = Symbol.for('actor-mesh: session')
+export const ON_COST: unique symbol = Symbol.for('actor-mesh: onCost')
+
+export interface InternalOptions extends CallOptions {
+  /**
+   * Instead of an `idempotencyKey`, for a client that numbers its calls. An actor keeps one entry for all calls of a session,
+   * until 15 minutes after the last one. A repeat also gets the first error. A number below an earlier `floor` is refused
+   * with `CALL_EXPIRED`.
+   */
+  readonly [SESSION]?: CallSession
+  /**
+   * Gets the whole milliseconds, if any, for which a call has blocked its host: in the method before its first `await`, and
+   * in index functions. For a query, it gets an estimate from the rows and bytes that were read.
+   */
+  readonly [ON_COST]?: (ms: number) => void
+}
+
+/** The place of a call in the session of a gateway's client. */
+export interface CallSession {
+  /** No other client of the same `keyOwner` has the same one. */
+  readonly id: string
+  /** The number of the call: a whole number that rises with each new call, and stays the same in a repeat. */
+  readonly n: number
+  /** The client has the answers of all calls below this number, or has given them up. From 0 to `n`. */
+  readonly floor: number
+}
