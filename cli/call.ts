@@ -1,8 +1,7 @@
 // `mesh call`: calls a method of an actor through the running node.
 
 import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
-import { parseArgument, parseDuration } from './helpers/parse.ts'
-import { findActor } from './helpers/peers.ts'
+import { parseActor, parseArgument, parseDuration } from './helpers/parse.ts'
 
 interface Options extends CommonOptions {
   readonly timeout?: number
@@ -27,7 +26,7 @@ export const callCommand: CommandSpec = {
       method: argument(run, 1),
       args: words.map(parseArgument),
       timeoutMs: timeout,
-      ...(await findActor(run, argument(run, 0))),
+      ...parseActor(argument(run, 0)),
     }
     const { result } = await run.services.control(dataDir).send('POST /v1/call', call)
     run.print({ result: result ?? null }, () =>

@@ -190,7 +190,7 @@ test('it finds stored work, jobs and types that have lost their code, and a layo
   await node.actor(Order, 'o').place()
   await vi.waitFor(async () => expect(await node.deadLetters()).toHaveLength(1), 30_000)
   const release = `
-    class Order extends Actor { static options = { daemon: true }; _kept() {} }
+    class Order extends Actor { static options = { resources: { gpu: 1 } }; _kept() {} }
     class Mailer extends Actor { _bounce() {} }
     const nightly = { cron: '0 2 * * *', timeZone: 'UTC', actor: 'Order', method: 'sweep' }
     export const app = defineMesh({ actors: { Order, Mailer }, jobs: { nightly } })`

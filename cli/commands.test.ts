@@ -73,8 +73,7 @@ test('peers have unique names, and whole IDs only with --verbose', async () => {
     {
       ...actor!,
       type: 'Probe',
-      name: two!,
-      daemonOf: two!,
+      name: 'disk',
       peer: { peerId: two!, name: 'shop' },
       replicas: [],
       cause,
@@ -83,13 +82,10 @@ test('peers have unique names, and whole IDs only with --verbose', async () => {
   const { out } = await cli(['actors'], { node })
   expect(out.replace(/ +/g, ' ')).toBe(
     'ACTOR STATE HOST RESTARTS\n' +
-      'Probe/shop…bbbbBBBB running shop…bbbbBBBB 2\n' +
+      'Probe/disk running shop…bbbbBBBB 2\n' +
       ' it waits for shop…aaaaAAAA, which is away, and for everybody else who keeps its copies, as long as\n that takes\n',
   )
   expect((await cli(['actors', '--verbose'], { node })).out).toContain(two)
-  for (const text of ['shop…bbbbBBBB', 'bbbbBBBB', two])
-    await cli(['actors', 'restart', `Probe/${text}`], { node })
-  expect(node.asked).toEqual(Array(3).fill(`restart Probe/${two}`))
   node.onCall = () => {
     throw Object.assign(new Error(`${one} is away`), { code: 'ACTOR_UNAVAILABLE' })
   }

@@ -5,7 +5,8 @@ import type { StepStatus, WorkflowTimeline } from '../node/api/workflow-types.ts
 import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandSpec } from './helpers/command.ts'
 import { count, duration, wrap } from './helpers/output.ts'
-import { findActor, peerNames } from './helpers/peers.ts'
+import { parseActor } from './helpers/parse.ts'
+import { peerNames } from './helpers/peers.ts'
 
 export const explainCommand: CommandSpec = {
   usage: 'explain <actor>',
@@ -13,7 +14,7 @@ export const explainCommand: CommandSpec = {
   details:
     '<actor> is <type>/<name>. The most important comes first, then its workflows, and what to do comes last.',
   async run(run) {
-    const { type, name } = await findActor(run, argument(run, 0))
+    const { type, name } = parseActor(argument(run, 0))
     const explained = await run.services
       .control(run.options().dataDir)
       .send('POST /v1/explain', { type, name })

@@ -18,8 +18,7 @@ import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { count, duration, wrap } from './helpers/output.ts'
-import { parseCount, parseTime } from './helpers/parse.ts'
-import { findActor } from './helpers/peers.ts'
+import { parseActor, parseCount, parseTime } from './helpers/parse.ts'
 
 interface Options extends KeyOptions {
   readonly at?: number
@@ -112,7 +111,7 @@ function restoredText(restored: RestoreOutcome, address: string, options: Option
     earlierText(restored, options.at),
     `Start its first peer with\n  ${start} --actors <module>${takeOver ? ` --archive ${quote(address)}` : ''}\n`,
     'and invite the others with "mesh members invite", or give them the mesh.secret of that directory.\n',
-    'It is paused: no alarm, job, workflow, consumer or daemon runs until "mesh resume".\n',
+    'It is paused: no alarm, job, workflow or consumer runs until "mesh resume".\n',
     isFile ? '' : wrap(ofArchive),
   ].join('')
 }
@@ -124,7 +123,7 @@ function earlierText({ at, gap }: RestoreOutcome, wanted: number | undefined): s
 }
 
 async function restoreActor(run: Run, actor: string): Promise<undefined> {
-  const { type, name } = await findActor(run, actor)
+  const { type, name } = parseActor(actor)
   const backup = sourceOf(run, argument(run, 0))
   const { dataDir } = run.options<CommonOptions>()
   await confirm(run, `replaces the state of ${type}/${name} by that in ${backup}`)

@@ -6,8 +6,7 @@ import { argument, type CommandSpec, type CommonOptions } from './helpers/comman
 import { confirm } from './helpers/confirm.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { duration, table, wrap } from './helpers/output.ts'
-import { parseCount } from './helpers/parse.ts'
-import { findActor } from './helpers/peers.ts'
+import { parseActor, parseCount } from './helpers/parse.ts'
 
 interface Options extends CommonOptions {
   readonly type?: string
@@ -23,7 +22,7 @@ const terminateCommand: CommandSpec = {
     '<actor> is <type>/<name>, and "mesh explain" shows the IDs of its workflows. Running steps get their signal. No catch or finally runs.',
   destroys: true,
   async run(run) {
-    const { type, name } = await findActor(run, argument(run, 0))
+    const { type, name } = parseActor(argument(run, 0))
     const id = argument(run, 1)
     const what = `the workflow "${id}" of ${type}/${name}`
     await confirm(run, `ends ${what} without undoing its steps`)

@@ -14,8 +14,8 @@ export interface ClassOptions {
 }
 
 export interface TypeEntry {
-  /** `hashed`: names share shards. `dedicated`: each has its own. `daemon`: the same, on the peer whose ID is the name. */
-  readonly layout: 'hashed' | 'dedicated' | 'daemon'
+  /** `hashed`: names share shards. `dedicated`: each has its own. */
+  readonly layout: 'hashed' | 'dedicated'
   readonly options: ClassOptions
 }
 

@@ -196,7 +196,6 @@ export type {
   ActorsRescue,
   AlarmFailure,
   BackupOutcome,
-  Daemon,
   EncryptionStatus,
   EraseOptions,
   EraseOutcome,

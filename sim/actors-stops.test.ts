@@ -225,8 +225,8 @@ test.each(['restart', 'kill'] as const)(
   },
 )
 
-test('a halted daemon is not started, although daemons start without a call', async () => {
-  const { at, ref, begun } = await meshWithJobs(1, { ...STRICT, daemon: true })
+test('a halted actor is not started, although its type starts without a call', async () => {
+  const { at, ref, begun } = await meshWithJobs(1, { ...STRICT, idleMs: 0 })
   const [only] = at.ids as [PeerId]
   await at.mesh.await(ref(only, only).arm('alarm', 0, only))
   at.mesh.kill(only)

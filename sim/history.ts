@@ -34,8 +34,6 @@ export class LedgerHistory {
   readonly #owed: Owed[] = []
   /** Calls that were unanswered when the shard of their actor was dropped. */
   readonly #repeatable = new Set<string>()
-  /** Calls that have named the daemon of a peer whose joining their caller had not seen. */
-  readonly #early = new Set<string>()
   /** The encoded arguments of each run whose thread a fault has ended. */
   readonly #lostThreads: Uint8Array[] = []
   #answered = 0
@@ -54,10 +52,6 @@ export class LedgerHistory {
   }
   never(actor: string, token: string): void {
     this.#never.set(actor, (this.#never.get(actor) ?? new Set()).add(token))
-  }
-  /** The call names a daemon whose peer may not have joined yet. A send to it is refused, and must be a dead letter. */
-  early(token: string): void {
-    this.#early.add(token)
   }
   lostThread(args: Uint8Array): void {
     this.#lostThreads.push(args)
@@ -136,7 +130,6 @@ export class LedgerHistory {
           code === 'ERASED' ? cause.includes(wanted) : code === wanted
         return (
           method === 'addIfLucky' ||
-          (has('BAD_INPUT') && this.#early.has(rootOf(owed.what))) ||
           (code === 'QUARANTINED' && this.#threadsLostWith(encode(args)) >= POISON_THREADS) ||
           (method === 'relay' && has('REENTRANT_CALL'))
         )

@@ -175,11 +175,6 @@ export class WideLedger extends Ledger {
   static override readonly options: ActorOptions = { ...Ledger.options, replicas: 5 }
 }
 
-/** A ledger on every peer. */
-export class DaemonLedger extends Ledger {
-  static override readonly options: ActorOptions = { ...Ledger.options, daemon: true }
-}
-
 /** A ledger that keeps its state in its own field, which happens to have the same name. */
 export class OwnLedger extends Ledger {
   getState(): LedgerState {

@@ -75,13 +75,6 @@ class Account extends Actor<{ balance: number }> {
   }
 }
 
-class Probe extends Actor {
-  static readonly options = { daemon: true } as const
-  protected override onActivate(): void {
-    outside.push('daemon')
-  }
-}
-
 class Listener extends Actor<{ calls: number }> {
   static readonly options = { idleMs: 0 }
   override state = { calls: 0 }
@@ -126,7 +119,7 @@ class Restore extends AppRun {
   protected appFor(): App {
     const cron = (calendar: string) => ({ cron: calendar, timeZone: 'UTC', actor: 'Mailer', method: 'poll' })
     return {
-      types: { Mailer, Account, Probe, Listener, Note },
+      types: { Mailer, Account, Listener, Note },
       jobs: { often: cron('* * * * *'), yearly: cron('0 0 1 7 *') },
       consumers: { copy: { actor: 'Note', reset() {}, handle: () => void outside.push('consumer') } },
     }
@@ -188,9 +181,8 @@ class Restore extends AppRun {
 }
 
 /** The job runs twice: once for the run that was failing at the backup, and once for all times since. */
-const overdue = (peers: number): string[] => [
+const OVERDUE = [
   ...SLEEPERS.map((name) => `alarm of ${name}`),
-  ...Array.from({ length: peers }, () => 'daemon'),
   ...['interval of repeater', 'step of sleep', 'step of running', 'job of often', 'job of often'],
   ...['listener', 'consumer'],
 ]
@@ -203,7 +195,7 @@ test.each([1, 3])('[paused-mesh-begins-nothing], and wakes nobody for it, on %i 
       { phase: 'waiting', lagMs: null, why: expect.stringContaining('paused') },
     ])
   }).play()
-  expect(happened.toSorted()).toEqual(overdue(size).toSorted())
+  expect(happened.toSorted()).toEqual(OVERDUE.toSorted())
 })
 
 test('[pause-splits-no-work]: a send arrives, and a job runs if somebody asks for it', async () => {
@@ -247,6 +239,6 @@ test.each([
       if (what === 'stops') await run.strike()
     }).play()
     const begun = ['step of new', 'alarm of new', 'step of only', 'step of until']
-    expect(happened.toSorted()).toEqual([...overdue(size), ...begun].toSorted())
+    expect(happened.toSorted()).toEqual([...OVERDUE, ...begun].toSorted())
   },
 )

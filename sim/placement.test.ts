@@ -1,11 +1,11 @@
 // Directed scenarios of placement: conditions for owners, waiting actors, and moves to better owners.
 
 import { expect, test } from 'vitest'
-import { actorKey, type PeerId } from '../mesh/ids.ts'
+import type { PeerId } from '../mesh/ids.ts'
 import { ActorUnavailableError } from '../node/api/errors.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
-import { DaemonLedger, Ledger, type Seen, WideLedger } from './ledger.ts'
+import { Ledger, type Seen, WideLedger } from './ledger.ts'
 
 class GpuLedger extends Ledger {
   static readonly actorName = 'Ledger'
@@ -93,21 +93,36 @@ test('[registry-checks-placement]: many simultaneous creations never exceed the 
   expect(at.live.map(({ driver }) => at.registry().shards.at(driver.boot).resources.gpu)).toEqual([2, 2, 2])
 })
 
-test('[vacant-shard-holds-nothing] any peer keeps the tombstone of a daemon, but only its own starts the next', async () => {
-  const at = await meshOf(3, { types: [DaemonLedger], describe: () => ({ types: ['DaemonLedger'] }) })
+test('[vacant-shard-holds-nothing] any peer keeps a tombstone, but only one with a gpu starts the next actor', async () => {
+  const at = await meshOf(3, { types: [GpuLedger, WideLedger], describe: withGpu(1) })
   const [zero, one] = at.ids as [PeerId, PeerId]
   const runtime = at.runtimes.get(zero)!
-  const shard = () => at.registry().shards.of(actorKey('DaemonLedger', one))!
-  await at.mesh.await(runtime.delete('DaemonLedger', one, { keepName: true }))
+  await at.call(zero, 'a', 'add', 'a1')
+  await at.mesh.await(runtime.delete('Ledger', 'a', { keepName: true }))
+  await at.mesh.until('it is vacant', () => at.entry('a')!.vacancy === 'vacant')
   const boot = at.boot(one)
   at.mesh.kill(one)
   await at.recovered(boot)
-  expect(shard()).toMatchObject({ vacancy: 'vacant', owner: expect.any(String) })
-  const created = runtime.create('DaemonLedger', one)
-  await at.mesh.until('it waits for its peer', () => shard().owner === null)
+  expect(at.entry('a')).toMatchObject({ vacancy: 'vacant', owner: expect.any(String) })
+  const created = runtime.create('Ledger', 'a')
+  await at.mesh.until('it waits for a gpu', () => at.entry('a')!.owner === null)
   await at.mesh.start(one)
   await at.mesh.await(created)
-  expect(shard().owner).toBe(at.boot(one))
+  expect(at.entry('a')!.owner).toBe(at.boot(one))
+})
+
+test('only force deletes an actor that no peer can host, because its last sends would be lost', async () => {
+  const at = await meshOf(3, { types: [GpuLedger, WideLedger], describe: withGpu(1) })
+  const [zero, one] = at.ids as [PeerId, PeerId]
+  const runtime = at.runtimes.get(zero)!
+  await at.call(zero, 'a', 'add', 'a1')
+  const boot = at.boot(one)
+  at.mesh.kill(one)
+  await at.recovered(boot)
+  await expect(at.mesh.await(runtime.delete('Ledger', 'a'))).rejects.toThrow('mesh actors delete --force')
+  expect(at.entry('a')).toBeDefined()
+  await at.mesh.await(runtime.delete('Ledger', 'a', { force: true }))
+  expect(at.entry('a')).toBeUndefined()
 })
 
 test('types that must be apart never share a peer, whichever comes first', async () => {

@@ -1,20 +1,13 @@
 // Finds states that no committed registry may have: a boot whose actors use more than its peer offers, two actors on
-// one boot although one of them must be apart from the other, or an actor away from the peer that it is bound to or
-// from its key [registry-checks-placement]. This code is meant to be obvious, so it adds up everything each time.
+// one boot although one of them must be apart from the other, or an actor away from
+// its key [registry-checks-placement]. This code is meant to be obvious, so it adds up everything each time.
 
-import { type BootId, peerOfBoot, typeOfActor } from '../mesh/ids.ts'
+import { type BootId, typeOfActor } from '../mesh/ids.ts'
 import type { PeerEntry, RegistryState, ShardEntry } from '../mesh/registry/types.ts'
 
 export function overcommitted({ shards, peers, keyId, keyChange }: RegistryState): string[] {
   const peerAt = new Map<BootId | null, PeerEntry>(Array.from(peers.values(), (peer) => [peer.boot, peer]))
-  const wrong = [...shards.values()]
-    .filter(
-      ({ owner, vacancy, options: { placement } }) =>
-        owner && !vacancy && placement?.peer && peerOfBoot(owner) !== placement.peer,
-    )
-    .map(
-      ({ key, owner }) => `[registry-checks-placement] ${key} is bound to another peer than that of ${owner}`,
-    )
+  const wrong: string[] = []
   for (const { key, owner, options } of shards.values()) {
     const peer = peerAt.get(owner)
     if (peer === undefined || options.keyId === undefined) continue

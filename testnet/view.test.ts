@@ -58,9 +58,6 @@ test('whole: every actor runs on a live peer and has its replicas on live peers'
   expect(isWhole({ ...whole, members: members(['A', 'B']) })).toBe(false)
   expect(isWhole({ ...whole, groups: [{ ...actor, replicas: actor.replicas.slice(1) }] })).toBe(false)
   expect(isWhole({ ...whole, groups: [{ ...actor, status: 'waiting', peer: null }] })).toBe(false)
-  const daemon = { ...actor, status: 'waiting', peer: null, daemonOf: 'D' } as const
-  expect(isWhole({ ...whole, groups: [daemon] })).toBe(true)
-  expect(isWhole({ ...whole, groups: [{ ...daemon, daemonOf: 'B' }] })).toBe(false)
   expect(isWhole({ ...whole, groups: [{ ...actor, status: 'stopped', peer: null, replicas: [] }] })).toBe(
     true,
   )

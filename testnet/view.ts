@@ -97,7 +97,7 @@ export const hostIn = (views: readonly PeerView[], type: string, name: string): 
 
 /**
  * The shards that lack something, as one peer sees it: they should run but have no live host, or have fewer live copies
- * than they ask for and could have, or so few that no other copy may be lost. Daemons whose peer is away do not count.
+ * than they ask for and could have, or so few that no other copy may be lost.
  */
 export function notWhole({ members, groups }: SeenMesh): readonly GroupStatus[] {
   const there = members.filter(({ liveness }) => liveness === 'alive')
@@ -113,7 +113,6 @@ export function notWhole({ members, groups }: SeenMesh): readonly GroupStatus[] 
     (group) =>
       group.count > 0 &&
       group.status !== 'stopped' &&
-      !(group.daemonOf !== undefined && !alive.has(group.daemonOf)) &&
       !(
         (group.status === 'running' || group.unfit) &&
         group.peer !== null &&

@@ -83,7 +83,7 @@ async function tableOf(run: Run, actors: readonly ActorStatus[]): Promise<string
 }
 
 const columns = (nameOf: NameOf): readonly Column<ActorStatus>[] => [
-  { title: 'actor', value: ({ type, name }) => withNames(`${type}/${name}`, nameOf) },
+  { title: 'actor', value: ({ type, name }) => `${type}/${name}` },
   { title: 'state', value: (actor) => actor.status },
   { title: 'host', value: ({ peer }) => (peer === null ? '-' : nameOf(peer.peerId)) },
   { title: 'restarts', value: (actor) => actor.restarts, align: 'right' },

@@ -4,7 +4,7 @@ import type { DeleteOptions } from '../../node/api/actor-options.ts'
 import { argument, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
 import { confirm } from '../helpers/confirm.ts'
 import { UsageError } from '../helpers/errors.ts'
-import { findActor } from '../helpers/peers.ts'
+import { parseActor } from '../helpers/parse.ts'
 
 export const deleteCommand: CommandSpec = {
   usage: 'delete <actor>',
@@ -30,7 +30,7 @@ export const deleteCommand: CommandSpec = {
       run.print({ deleted: type }, () => `all actors of the type ${type} are deleted\n`)
       return undefined
     }
-    const { type, name } = await findActor(run, argument(run, 0))
+    const { type, name } = parseActor(argument(run, 0))
     await confirm(run, `deletes ${type}/${name} with its state, its history and its alarms`)
     await run.services.control(dataDir).send('POST /v1/delete', { type, name, force, keepName })
     run.print({ deleted: `${type}/${name}` }, () => `${type}/${name} is deleted\n`)

@@ -3,8 +3,8 @@
 import type { ActorHistory, HistoryRecord } from '../../node/api/history.ts'
 import { argument, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
 import { type Column, table, wrap } from '../helpers/output.ts'
-import { parseRecord } from '../helpers/parse.ts'
-import { findActor, type NameOf, peerNames } from '../helpers/peers.ts'
+import { parseActor, parseRecord } from '../helpers/parse.ts'
+import { type NameOf, peerNames } from '../helpers/peers.ts'
 
 interface Options extends CommonOptions {
   readonly limit: string
@@ -26,7 +26,7 @@ export const historyCommand: CommandSpec = {
       limit: parseRecord(limit, 'a limit'),
       ...(before !== undefined && { before: parseRecord(before) }),
     }
-    const { type, name } = await findActor(run, argument(run, 0))
+    const { type, name } = parseActor(argument(run, 0))
     const history = await run.services.control(dataDir).send('POST /v1/history', { type, name, ...range })
     const nameOf = await peerNames(run)
     run.print(history, () => describe(history, nameOf))

@@ -2,7 +2,7 @@
 
 import type { RestartOptions } from '../../node/api/actor-options.ts'
 import { argument, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
-import { findActor } from '../helpers/peers.ts'
+import { parseActor } from '../helpers/parse.ts'
 
 export const restartCommand: CommandSpec = {
   usage: 'restart <actor>',
@@ -12,7 +12,7 @@ export const restartCommand: CommandSpec = {
     command.option('--force', 'interrupt its running calls; this counts as a failed start')
   },
   async run(run) {
-    const { type, name } = await findActor(run, argument(run, 0))
+    const { type, name } = parseActor(argument(run, 0))
     const { dataDir, force } = run.options<CommonOptions & RestartOptions>()
     await run.services.control(dataDir).send('POST /v1/restart', { type, name, force })
     run.print({ restarted: `${type}/${name}` }, () => `${type}/${name} starts again with its state\n`)

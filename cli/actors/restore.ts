@@ -10,8 +10,7 @@ import { confirm } from '../helpers/confirm.ts'
 import { UsageError } from '../helpers/errors.ts'
 import { EXIT, type ExitCode } from '../helpers/exit-codes.ts'
 import { count, wrap } from '../helpers/output.ts'
-import { parseRecord, parseTime } from '../helpers/parse.ts'
-import { findActor } from '../helpers/peers.ts'
+import { parseActor, parseRecord, parseTime } from '../helpers/parse.ts'
 
 interface Options extends CommonOptions {
   readonly at?: number
@@ -71,14 +70,14 @@ export const restoreCommand: CommandSpec = {
       throw new UsageError(`say where to go back to, for example "mesh actors restore ${actors} --at 15m"`)
     return toTime(run, {
       ...asked,
-      ...(actors.includes('/') ? await findActor(run, actors) : { type: actors }),
+      ...(actors.includes('/') ? parseActor(actors) : { type: actors }),
     })
   },
 }
 
 async function toRecord(run: Run): Promise<undefined> {
   const record = parseRecord(argument(run, 1))
-  const { type, name } = await findActor(run, argument(run, 0))
+  const { type, name } = parseActor(argument(run, 0))
   const key = `${type}/${name}`
   await confirm(run, `replaces the state of ${key} by that of record ${record}`)
   const { record: written } = await run.services

@@ -3,8 +3,8 @@
 import { withNames } from '../../mesh/peer-names.ts'
 import { argument, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
 import { wrap } from '../helpers/output.ts'
-import { parseRecord } from '../helpers/parse.ts'
-import { findActor, peerNames } from '../helpers/peers.ts'
+import { parseActor, parseRecord } from '../helpers/parse.ts'
+import { peerNames } from '../helpers/peers.ts'
 import { partAt, valueText } from '../helpers/state-text.ts'
 
 interface Options extends CommonOptions {
@@ -25,13 +25,13 @@ export const stateCommand: CommandSpec = {
   async run(run) {
     const { dataDir, record, path } = run.options<Options>()
     const asOf = record === undefined ? undefined : parseRecord(record)
-    const { type, name } = await findActor(run, argument(run, 0))
+    const { type, name } = parseActor(argument(run, 0))
     const found = await run.services.control(dataDir).send('POST /v1/state', { type, name, record: asOf })
     const state = path === undefined ? found.state : partAt(found.state, path)
     const nameOf = await peerNames(run)
     run.print({ ...found, state }, () => {
       const at = found.at === undefined ? '' : `, ${new Date(found.at).toISOString()}`
-      const title = wrap(withNames(`${type}/${name}, record ${found.record}${at}`, nameOf))
+      const title = wrap(`${type}/${name}, record ${found.record}${at}`)
       return [
         title,
         valueText(state),

@@ -31,9 +31,6 @@ interface Suggestion {
   readonly at: number
 }
 
-/** The shard is pinned to one peer. */
-const isBound = ({ options }: ShardEntry): boolean => options.placement?.peer !== undefined
-
 /** The shard's type must run on the head. */
 export const hasToFollow = ({ placement }: ShardEntry['options']): boolean => placement?.owner === 'head'
 
@@ -62,7 +59,6 @@ export class Balancer {
       (rebalanceMoves > 0 || hasToFollow(entry.options)) &&
       entry.owner !== null &&
       entry.status.kind === 'running' &&
-      !isBound(entry) &&
       !this.#suggested.has(entry.key)
         ? { shard: hostedShardOf(entry), owner: entry.owner }
         : [],

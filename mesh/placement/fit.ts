@@ -3,7 +3,7 @@
 //
 // - [owner-meets-constraints] An owner has everything that its shards need: a version of their type that can read their
 //   states, their labels, their key, and enough resources. No shard there must stay apart from them. If a shard is
-//   pinned to the head or to a peer, its owner is that one. why.ts says what a shard is waiting for.
+//   pinned to the head, its owner is the head. why.ts says what a shard is waiting for.
 
 import { type Capabilities, versionAt } from '../capabilities.ts'
 import type { ActorKey, BootId, PeerId } from '../ids.ts'
@@ -53,8 +53,7 @@ export const suits = (
   versionAt(candidate, type) >= version &&
   hasKey(candidate, keyId) &&
   hasLabels(candidate.labels, labels) &&
-  (placement?.owner !== 'head' || candidate.head) &&
-  (placement?.peer === undefined || placement.peer === candidate.peer)
+  (placement?.owner !== 'head' || candidate.head)
 
 /**
  * The rest of [owner-meets-constraints]: there are enough resources left, and no shard there must stay apart from this

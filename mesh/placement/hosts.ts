@@ -152,9 +152,8 @@ export class Places {
   }
 
   #suitableFor(shard: HostedShard): readonly Place[] {
-    const { owner, peer } = shard.placement ?? {}
     const { type, labels, keyId, version } = shard
-    const needs = JSON.stringify([type, Object.entries(labels), keyId, version, owner, peer])
+    const needs = JSON.stringify([type, Object.entries(labels), keyId, version, shard.placement?.owner])
     let suitable = this.#suitable.get(needs)
     if (suitable === undefined) {
       suitable = this.open.filter(({ candidate }) => suits(candidate, shard))

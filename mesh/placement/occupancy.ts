@@ -4,7 +4,6 @@
 // use, and the types that they keep away). A moving shard counts differently: it burdens only its next owner, but needs
 // room at both.
 
-import type { PeerId } from '../ids.ts'
 import { fromThousandths, type Resources, thousandths } from '../resources.ts'
 
 /** The demands of a shard's type on its owner, except for required labels. */
@@ -19,8 +18,6 @@ export interface Placement {
   readonly apartFrom?: readonly string[]
   /** Lives on the head. */
   readonly owner?: 'head'
-  /** Lives only on this peer. */
-  readonly peer?: PeerId
 }
 
 export interface Occupant {

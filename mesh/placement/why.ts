@@ -21,9 +21,6 @@ export function whyNoOwner(
   candidates: readonly HostCandidate[],
   nameOf: (peer: PeerId) => string,
 ): string {
-  const bound = shard.placement?.peer
-  if (bound !== undefined && !candidates.some((candidate) => candidate.peer === bound && isOpen(candidate)))
-    return `it lives on ${nameOf(bound)} only, which is not here`
   const { type, version = 0 } = shard
   const running = candidates.filter((candidate) => isOpen(candidate) && candidate.types.includes(type))
   if (running.length === 0) return `no connected peer can run ${type}`
@@ -37,18 +34,13 @@ export function whyNoOwner(
     return `no connected peer that can run ${shard.type} has its encryption key (id ${shard.keyId})`
   const labelled = keyed.filter(({ labels }) => hasLabels(labels, shard.labels))
   const pinned = shard.placement?.owner === 'head'
-  const allowed = labelled.filter(
-    ({ head, peer }) => (head || !pinned) && (bound === undefined || bound === peer),
-  )
+  const allowed = labelled.filter(({ head }) => head || !pinned)
   if (allowed.some((candidate) => hasRoom(shard, candidate.resources, candidate.occupancy))) return ''
   const reasons = [
-    ...(bound !== undefined && allowed.length === 0
-      ? [`it lives on ${nameOf(bound)} only, which cannot run it`]
-      : []),
     // If no peer has the labels, the shortages of all peers with the key are listed.
     ...shortages(shard, allowed.length > 0 ? allowed : keyed, nameOf),
     ...(labelled.length === 0 ? missingLabels(shard, keyed) : []),
-    ...(labelled.length > 0 && allowed.length === 0 && pinned
+    ...(labelled.length > 0 && allowed.length === 0
       ? ['it may run only on the head, and the head cannot run it']
       : []),
   ]

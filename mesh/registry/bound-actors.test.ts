@@ -1,5 +1,4 @@
-// Shards that may not be just anywhere: those bound to a peer [registry-checks-placement] and those that need the
-// mesh's key [registry-checks-placement], [one-mesh-key].
+// Shards that need the mesh's key [registry-checks-placement], [one-mesh-key].
 
 import { expect, test } from 'vitest'
 import { actorKey, type BootId, bootId, logKey, peerId, storeId } from '../ids.ts'
@@ -19,7 +18,7 @@ class Table {
     const n = this.#n++
     return applyValidated(this.table, { boot: this.boot('a'), n, lowWaterMark: n, command })
   }
-  admit(name: string, keyId?: string, layout: 'dedicated' | 'daemon' = 'dedicated'): CommandResult {
+  admit(name: string, keyId?: string): CommandResult {
     const peer = peerId(name)
     const entry = {
       peer,
@@ -28,7 +27,7 @@ class Table {
       boot: this.boot(name),
       addresses: [],
       labels: {},
-      ...withClasses({ Counter: { layout } }),
+      ...withClasses({ Counter: { layout: 'dedicated' } }),
       ...(keyId === undefined ? {} : { keyId }),
       canHost: true,
       canKeep: true,
@@ -45,15 +44,6 @@ class Table {
   }
 }
 const why = (result: CommandResult): string => (result.ok ? 'ok' : result.why)
-
-test('[registry-checks-placement]: a shard that is bound to a peer has no owner but there, whatever the head wants', () => {
-  const at = new Table()
-  for (const name of ['a', 'b']) at.admit(name, undefined, 'daemon')
-  expect(why(at.create('a'))).toBe('ok')
-  expect(at.table.shards.get(shard)!.owner).toBeNull()
-  expect(at.assign('a')).toBeNull()
-  expect(at.assign('b')).toBe(at.boot('b'))
-})
 
 test('[registry-checks-placement]: an encrypted shard has no owner without its key', () => {
   const at = new Table()

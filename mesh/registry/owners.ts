@@ -28,7 +28,7 @@ export const neededVersion = ({ owner, segments, version = 0 }: ShardEntry): num
 export function canMoveIn(state: RegistryState, boot: BootId, shard: ShardEntry): boolean {
   const peer = ablePeer(state, boot)
   const occupant = occupantOf(shard)
-  if (peer === undefined || (occupant.placement?.peer ?? peer.peer) !== peer.peer) return false
+  if (peer === undefined) return false
   if (!peer.types.includes(occupant.type) || !hasKey(peer, shard.options.keyId)) return false
   if (versionAt(peer, occupant.type) < neededVersion(shard)) return false
   return hasRoom(occupant, peer.resources, state.shards.at(boot))

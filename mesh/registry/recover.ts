@@ -223,15 +223,14 @@ const mayHaveWritten = (state: RegistryState, shard: ShardEntry): boolean =>
   openJournalsOf(state, shard.owner).some((journal) => mayHold(journal, shard))
 
 function describe(shard: ShardEntry, loss: string): string {
-  const { segments, owner, options } = shard
+  const { segments, owner } = shard
   const newest = segments[0]
   const state = newest
     ? `from journal ${newest.journal.slice(0, 8)} up to ${newest.length === UNKNOWN_END ? 'its end' : `record ${newest.length}`}`
     : 'empty, because it had no record yet'
   const from = loss && !newest ? `empty${loss}` : `${state}${loss}`
   if (owner !== null) return `${from}, on ${peerOfBoot(owner)}`
-  const who = options.placement?.peer === undefined ? 'a peer that can host it' : 'its peer'
-  return `for ${who}; it will start ${from}`
+  return `for a peer that can host it; it will start ${from}`
 }
 
 /** Dead boots are remembered because late messages of theirs may still arrive. The newest few are enough. */

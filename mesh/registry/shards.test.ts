@@ -74,8 +74,6 @@ describe('shard', () => {
     ['dedicated', 'T', 'x', 'ok', ['T/x']],
     ['dedicated', 'T', 'T shard 0', 'ok', ['T/T shard 0']],
     ['dedicated', 'T', '__proto__/', 'ok', ['T/__proto__/']],
-    ['daemon', 'T', 'a', 'ok', ['T/a']],
-    ['daemon', 'T', 'constructor', 'unknown-actor', []],
     ['hashed', 'U', 'x', 'unknown-type', []],
     ['hashed', '__proto__', 'x', 'unknown-type', []],
   ] as const)('%s, for %s/%s: %s', (layout, type, name, result, keys) => {
@@ -290,11 +288,9 @@ describe('[options-follow-class]', () => {
 describe('[shard-never-changes]', () => {
   test.each([
     ['hashed', 'used', 'dedicated', 'class-conflict', 'hashed'],
-    ['hashed', 'used', 'daemon', 'class-conflict', 'hashed'],
     ['hashed', 'unused', 'dedicated', 'ok', 'dedicated'],
     ['dedicated', 'used', 'hashed', 'ok', 'dedicated'],
     ['dedicated', 'unused', 'hashed', 'ok', 'hashed'],
-    ['daemon', 'used', 'hashed', 'ok', 'dedicated'],
   ] as const)('a %s type that is %s gets %s classes: %s, %s', (before, usage, layout, result, after) => {
     const { table, admit, use } = stage({ layout: before })
     if (usage === 'used') use(a, actorKey('T', 'a'))

@@ -11,16 +11,7 @@
 //   actor starts in it.
 
 import { capabilityAt, type TypeEntry } from '../capabilities.ts'
-import {
-  type ActorKey,
-  type BootId,
-  compareIds,
-  isHashed,
-  nameOfActor,
-  peerId,
-  peerOfBoot,
-  typeOfActor,
-} from '../ids.ts'
+import { type ActorKey, type BootId, compareIds, isHashed, peerOfBoot, typeOfActor } from '../ids.ts'
 import { erasable } from './erasure.ts'
 import { forget } from './forgotten.ts'
 import { endDowngrades, shardsOfType } from './migrations.ts'
@@ -50,18 +41,9 @@ export function whyClassesConflict(
   { capabilities = {} }: Pick<PeerEntry, 'capabilities'>,
 ): string | undefined {
   for (const [type, { layout }] of Object.entries(capabilities))
-    if (shardsOfType(state, type).some((shard) => !fitsLayout(state, shard, layout)))
-      return `the actors of the type ${type} have their shards in this mesh, so a class that adds resources, spread, apartFrom or daemon needs another actorName. If you need none of these actors, or all are deleted: start all hosts without the class, run "mesh actors delete --all ${type}" or node.deleteType, and then add the new class`
+    if (layout !== 'hashed' && shardsOfType(state, type).some(({ key }) => isHashed(key)))
+      return `the actors of the type ${type} have their shards in this mesh, so a class that adds resources, spread or apartFrom needs another actorName. If you need none of these actors, or all are deleted: start all hosts without the class, run "mesh actors delete --all ${type}" or node.deleteType, and then add the new class`
   return undefined
-}
-
-function fitsLayout(
-  { peers }: RegistryState,
-  { key, options }: ShardEntry,
-  layout: TypeEntry['layout'],
-): boolean {
-  if (isHashed(key)) return layout === 'hashed'
-  return layout !== 'daemon' || options.placement?.peer !== undefined || peers.has(peerId(nameOfActor(key)))
 }
 
 /** Declares the types of the live hosts, and applies [options-follow-class]. Call it when those hosts have changed. */
@@ -93,10 +75,9 @@ export function followClasses(table: RegistryTable): void {
 }
 
 function optionsOf({ shards }: RegistryState, key: ActorKey, keyId: string | undefined): ShardOptions {
-  const { layout, options } = shards.types.get(typeOfActor(key))!
+  const { options } = shards.types.get(typeOfActor(key))!
   return {
     ...options,
-    ...(layout === 'daemon' && { placement: { ...options.placement, peer: peerId(nameOfActor(key)) } }),
     ...(keyId !== undefined && { keyId }),
   }
 }
@@ -145,9 +126,6 @@ export function useShard(table: RegistryTable, { actor, owner }: Of<'shard'>): C
   const shard = freshShard(table, actor)
   if (shard === undefined) return { ok: false, why: 'unknown-type', detail: 'no host has had its class' }
   if (table.shards.has(shard.key)) return done
-  const peer = shard.options.placement?.peer
-  if (peer !== undefined && !table.peers.has(peer))
-    return { ok: false, why: 'unknown-actor', detail: 'its name is not the ID of a peer in this mesh' }
   moveIn(table, shard, owner)
   return done
 }

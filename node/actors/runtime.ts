@@ -79,7 +79,6 @@ import { type ArchivedJournals, JournalCopies } from './storage/read/journal-cop
 import { JournalReader } from './storage/read/journal-reader.ts'
 import { serveRestores } from './storage/read/journal-service.ts'
 import { RecordCache } from './storage/read/record-cache.ts'
-import { Daemons, daemonsIn } from './system/daemons.ts'
 import { DeadLetters, deadLetterStoreOn } from './system/dead-letters.ts'
 import { DeclaredJobs, jobLogOn } from './system/declared-jobs.ts'
 import { RecheckLog } from './system/recheck-log.ts'
@@ -187,7 +186,6 @@ export class Runtime {
   readonly jobs: DeclaredJobs
   readonly consumers: DeclaredConsumers
   readonly services: Services | undefined
-  readonly #daemons: Daemons
   readonly #statusOf: NonNullable<RuntimeInit['statusOf']>
   readonly #openExecutor: OpenExecutor
   readonly #harness: Harness | undefined
@@ -357,9 +355,6 @@ export class Runtime {
       },
       checkConsumers(init.consumers ?? {}, this.#types),
     )
-    this.#daemons = new Daemons(parts, (type) =>
-      this.#adminCall(this.#target(type, mesh.self), CREATE, { timeoutMs: DAEMON_MS }),
-    )
     const { maxBytes } = limits
     const { startThread = startWorkers(clock) } = init
     const ofWorkers = { clock, pause, maxBytes, startThread, calls: this.#callsOfWorkers() }
@@ -499,12 +494,6 @@ export class Runtime {
       throw new BadInputError(
         `${target.key} has no workflow "${id}". "mesh explain ${target.key}" shows those that have not ended`,
       )
-  }
-
-  /** IDs of the peers that have a daemon of the type. They are the daemons' names. */
-  daemons(type: string | ActorClass): readonly string[] {
-    const { type: name } = this.#appTarget(type, this.#mesh.self)
-    return daemonsIn(this.#mesh.registry, name)
   }
 
   /** Creates an actor, even if its name was stopped. Rejects if it exists. */
@@ -738,7 +727,6 @@ export class Runtime {
       this.#parts.inventories.registryChanged()
       this.#hosting.host.registryChanged()
       this.#client.registryChanged()
-      this.#daemons.registryChanged()
       this.jobs.registryChanged()
       this.consumers.registryChanged()
       this.deadLetters.registryChanged()
@@ -821,9 +809,6 @@ export class Runtime {
     return outside(() => pollUntil(this.#clock, condition, timeoutMs, () => this.#closed))
   }
 }
-
-/** One attempt to create a daemon. A leave waits for it like for a call of the app. */
-const DAEMON_MS = 2000
 
 /** How long a peer that leaves goes on making calls for an app that always has some open. */
 export const LAST_CALLS_MS = 1000

@@ -71,14 +71,8 @@ export interface ActorOptions {
   /** `'head'`: lives on the peer that leads the mesh, and follows when that changes. Default: anywhere. */
   readonly owner?: 'head'
   /**
-   * One actor on every peer that can run it. Its name is the peer's ID. It is created when the peer is admitted, always
-   * stays in memory, never moves, and waits while its peer is away. Not with `owner`, `spread` and `preferLabels`.
-   * `node.daemons(Type)` returns all of them.
-   */
-  readonly daemon?: boolean
-  /**
    * Milliseconds without a call after which the actor is passivated: it leaves memory, and the next call loads it from
-   * disk. Default 600,000 (ten minutes), less on a crowded host, and for daemons 0.
+   * disk. Default 600,000 (ten minutes), and less on a crowded host.
    * 0: only if its host needs the room (`memoryBytes`). With 0, a new host starts it without a call.
    */
   readonly idleMs?: number

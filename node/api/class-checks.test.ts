@@ -110,8 +110,6 @@ test('only methods in readOnly can be watched', () => {
     node.actor(Exact, 'a').watch.say(''),
     // @ts-expect-error: it writes
     context.actor(Exact, 'a').with({}).watch.say(''),
-    // @ts-expect-error: it writes
-    node.daemons(Exact)[0]?.ref.watch.say(''),
     node.actor(Exact, 'a').watch.slowly(),
     // @ts-expect-error: the class has no reads
     node.actor(Room, 'a').watch.last(1),

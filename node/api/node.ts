@@ -124,7 +124,7 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   /**
    * The memory that this peer plans with, in bytes, at least 256 MiB: for Node.js itself, actors, calls, caches and RocksDB.
    * The app's own objects come on top. Beyond their share, the least recently used actors are passivated, whatever their
-   * `idleMs` says. Daemons and actors with running work stay. If V8's heap limit is above this number, the whole process
+   * `idleMs` says. Actors with running work stay. If V8's heap limit is above this number, the whole process
    * collects garbage more often, as it would in a small container.
    * Default: three quarters of the container's limit; without one, up to half of the machine, for actors that are in use.
    */
@@ -165,13 +165,6 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
    * this machine can reach. Whoever reaches it can read it. Default: nowhere.
    */
   readonly metrics?: string
-}
-
-/** A daemon of a type. */
-export interface Daemon<Ref> {
-  /** The peer to which it belongs, even while that peer is away. */
-  readonly peer: PeerRef
-  readonly ref: Ref
 }
 
 /** The current state of this peer and its mesh, as the peer sees them. */
@@ -544,12 +537,6 @@ export interface MeshNode {
   /** Returns a typed reference. The first call that is no read creates the actor, with `init` as its constructor's arguments. */
   actor<Class extends ActorClass>(type: Class, name: string, ...init: unknown[]): RefOf<Class>
   actor(type: string, name: string, ...init: unknown[]): AnyRef
-  /**
-   * The daemons of a type (`static options = { daemon: true }`), one for each peer that has one, according to this
-   * peer's copy of the registry. Calls to the daemon of an absent peer wait for the peer.
-   */
-  daemons<Class extends ActorClass>(type: Class): readonly Daemon<RefOf<Class>>[]
-  daemons(type: string): readonly Daemon<AnyRef>[]
   /** Calls a method by names, without types. Creates the actor if the method may write. Rejects with a MeshError or ActorError. */
   call(
     type: string,
@@ -667,7 +654,7 @@ export interface MeshNode {
    */
   runJob(name: string): Promise<void>
   /**
-   * Ends the pause of a restored mesh, on all peers and for good: its alarms, jobs, workflows, consumers and daemons start,
+   * Ends the pause of a restored mesh, on all peers and for good: its alarms, jobs, workflows and consumers start,
    * and what is overdue runs once. Resolves when that is durable, also if the mesh was not paused. Rejects with ROLE_TOO_LOW
    * below the role `host`, and with MESH_UNAVAILABLE if the mesh has no head.
    */

@@ -35,8 +35,6 @@ export interface ActorStatus {
   readonly replicas: readonly PeerRef[]
   /** How many replicas there should be: its option `replicas`. */
   readonly replicasWanted: number
-  /** For a daemon: the ID of the peer to which it belongs. */
-  readonly daemonOf?: string
   /** Only on its host, while it is in memory: the number of its last durable record… */
   readonly durable?: number
   /** …and the number of calls whose changes are not durable yet. */

@@ -269,19 +269,6 @@ class ProcessNode {
     return await this.#call(this.#appTarget(type, name), method, args, checkedOptions(options))
   }
 
-  readonly daemons = ((given: Type) => {
-    const { type } = this.#appTarget(given, this.peerId)
-    const members = this.#viewed('members')
-    const peers =
-      this.#shown.peer?.daemons(type).map(({ peer }) => peer) ??
-      this.#viewed('groups').flatMap(({ type: its, daemonOf: peerId, status }) =>
-        its === type && peerId && status !== 'stopped'
-          ? { peerId, name: members.find((member) => member.peerId === peerId)?.name ?? peerId }
-          : [],
-      )
-    return peers.map((peer) => ({ peer, ref: this.actor(given as string, peer.peerId) }))
-  }) as MeshNode['daemons']
-
   #target(type: Type, name: string, init: readonly unknown[] = []): Target {
     const info = this.#tenancy.types.find(type)
     return makeTarget(info?.name ?? String(type), name, info, init)

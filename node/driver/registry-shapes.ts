@@ -71,7 +71,6 @@ const placement = object<Placement>({
   spread: optional(name),
   apartFrom: optional(types),
   owner: optional(oneOf('head')),
-  peer: optional(peer),
 })
 export const classOptions = object<ClassOptions>({
   class: journalClass,

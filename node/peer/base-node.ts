@@ -1,6 +1,5 @@
 // The part of a node that needs neither files nor sockets. A real peer and a peer of a test mesh share it.
 
-import { peerId } from '../../mesh/ids.ts'
 import { type MigrationStatus, migrationsIn } from '../../mesh/registry/migrations.ts'
 import type { Report } from '../../mesh/registry/types.ts'
 import { deleteType } from '../actors/admin/lifecycle.ts'
@@ -29,7 +28,6 @@ import type {
 import type { KeyValueStore } from '../api/kv.ts'
 import type { MigrateOptions } from '../api/migrations.ts'
 import type {
-  Daemon,
   EraseOptions,
   EraseOutcome,
   LeaveOutcome,
@@ -47,13 +45,7 @@ import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import { actorPage } from '../ops/observe/actor-pages.ts'
 import type { ActorView } from '../ops/observe/actor-view.ts'
 import { CopyProgress } from '../ops/observe/copy-progress.ts'
-import {
-  groupStatuses,
-  memberStatuses,
-  nodeStatus,
-  peerRef,
-  type StatusParts,
-} from '../ops/observe/node-status.ts'
+import { groupStatuses, memberStatuses, nodeStatus, type StatusParts } from '../ops/observe/node-status.ts'
 import { leave } from './leave.ts'
 import type { NodeEventSource } from './node-events.ts'
 
@@ -98,15 +90,6 @@ export abstract class BaseNode {
   actor(type: string, name: string, ...init: unknown[]): AnyRef
   actor(type: string | ActorClass, name: string, ...init: unknown[]): AnyRef {
     return this.#parts.runtime.ref(type as string, name, ...init)
-  }
-
-  daemons<Class extends ActorClass>(type: Class): readonly Daemon<RefOf<Class>>[]
-  daemons(type: string): readonly Daemon<AnyRef>[]
-  daemons(type: string | ActorClass): readonly Daemon<AnyRef>[] {
-    const { runtime, driver } = this.#parts
-    return runtime
-      .daemons(type)
-      .map((peer) => ({ peer: peerRef(driver, peerId(peer)), ref: runtime.ref(type as string, peer) }))
   }
 
   call(

@@ -172,7 +172,7 @@ async function restore(archive: CheckedArchive, parts: FounderParts): Promise<vo
   )
   logger.warn(
     { code: 'RESTORED' },
-    `the mesh is restored with ${actors} actors, as of ${new Date(at).toISOString()}. It is paused: no alarm, job, workflow, consumer or daemon runs until "mesh resume"`,
+    `the mesh is restored with ${actors} actors, as of ${new Date(at).toISOString()}. It is paused: no alarm, job, workflow or consumer runs until "mesh resume"`,
   )
 }
 

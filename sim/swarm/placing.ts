@@ -3,7 +3,7 @@
 
 import type { Placement } from '../../mesh/placement/occupancy.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
-import { DaemonLedger, Ledger, LOOSELY, OwnLedger, OwnWideLedger, WideLedger } from '../ledger.ts'
+import { Ledger, LOOSELY, OwnLedger, OwnWideLedger, WideLedger } from '../ledger.ts'
 import type { Lives } from '../lives.ts'
 import { SIM_ISOLATION } from '../sim-thread.ts'
 
@@ -21,8 +21,6 @@ const STAYING = 3
 
 interface Work {
   readonly placing: Placing | undefined
-  /** There are also daemons, which `actors` does not include. */
-  readonly daemons: boolean
   /** Number of actors of all types together. */
   readonly actors: number
   readonly types: number
@@ -76,7 +74,6 @@ export function ledgersOf(
 ): readonly (typeof Ledger)[] {
   const options = { ...asks(work), ...(isolated && { isolation: SIM_ISOLATION }) }
   return [
-    ...(work.daemons ? [ledgerOf('DaemonLedger', DaemonLedger, {}, lives)] : []),
     ledgerOf(
       'Ledger',
       own ? OwnLedger : Ledger,

@@ -105,8 +105,6 @@ export interface Profile {
   readonly keys: boolean
   /** Clients also start and cancel workflows. */
   readonly workflows: boolean
-  /** Some of the called actors are daemons. */
-  readonly daemons: boolean
   /** Everything is encrypted, and one peer does not have the key. */
   readonly encrypted: boolean
   /** Plain ledgers answer before they write. So a lost host can lose changes that only their callers know. */
@@ -179,16 +177,13 @@ function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
   const ledgers = pick<Profile['ledgers']>(['plain', 'plain', 'wide', 'both'])
   const placing = chance(0.4) ? drawPlacing(random) : undefined
   const encrypted = !placing && chance(0.15)
-  const daemons = chance(0.2)
   const isolated = chance(0.15)
   const faults = drawFaults(random)
   if (isolated) faults.set(THREAD_FAULT, 1)
-  // A daemon waits for a peer that was removed, and so does everybody who sends something to it.
-  if (daemons) faults.delete('remove')
   if (faults.size === 0) faults.set('kill', 1)
   // A clock that is months ahead expires all idempotency keys, and makes waits as long.
   const hasRightClocks = !faults.has('clock-jump')
-  const needsAllPeers = placing !== undefined || encrypted || daemons
+  const needsAllPeers = placing !== undefined || encrypted
   return {
     peers: pick([3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 5, 6]),
     ledgers,
@@ -213,7 +208,6 @@ function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
     keys: hasRightClocks && chance(0.4),
     workflows: hasRightClocks && chance(0.4),
     encrypted,
-    daemons,
     wire: seed % WIRE_EVERY === 0,
     placing,
     // About the time between two calls, so that passivations and calls coincide.
@@ -276,7 +270,6 @@ function halfBroken(profile: Profile, { random }: Dice): Profile {
     nested: false,
     keys: false,
     workflows: false,
-    daemons: false,
     encrypted: false,
     isolated: false,
   }

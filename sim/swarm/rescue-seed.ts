@@ -100,7 +100,6 @@ function rescueProfile(seed: number): Profile {
     nested: false,
     keys: false,
     workflows: false,
-    daemons: false,
     encrypted: false,
     wire: false,
   }

@@ -23,7 +23,6 @@ const SYNCED = { durability: 'synced' } as const
 
 /** Short enough that most alarms are due while faults happen. */
 const LONGEST_ALARM_MS = 4000
-const DAEMON = 'DaemonLedger'
 
 /** Undefined if the call has failed. */
 type Call = (method: string, ...args: unknown[]) => Promise<Seen | undefined>
@@ -38,8 +37,6 @@ export class Workload {
   /** Only a forced deletion may drop a shard that has no owner. */
   readonly #forced = new Set<string>()
   readonly #profile: Profile
-  /** Number of actors that can live anywhere. */
-  readonly #placed: number
   readonly #random: () => number
   #next = 0
   /** For each client that deletes and recreates an actor: whether its process is alive. */
@@ -49,22 +46,15 @@ export class Workload {
   /** Called at the beginning of every client call. Returns the function to call at its end. */
   onCall: (from: SimPeer, actor: ActorKey) => () => void = () => () => {}
 
-  /** `peers`: those that stay to the end and can have daemons. */
-  constructor(profile: Profile, random: () => number, peers: readonly PeerId[] = []) {
+  constructor(profile: Profile, random: () => number) {
     this.#profile = profile
     this.#random = random
-    const ledgers = TYPES[profile.ledgers].flatMap((type) =>
+    this.actors = TYPES[profile.ledgers].flatMap((type) =>
       Array.from({ length: profile.actors }, (_, index) => {
         const name = `no-${index}`
         return { type, name, key: actorKey(type, name) }
       }),
     )
-    this.#placed = ledgers.length
-    const daemons = profile.daemons ? peers : []
-    this.actors = [
-      ...ledgers,
-      ...daemons.map((name) => ({ type: DAEMON, name, key: actorKey(DAEMON, name) })),
-    ]
   }
 
   /** Adds a runtime to a new process, and starts its clients. `others`: its classes besides the ledgers. */
@@ -126,8 +116,8 @@ export class Workload {
 
   /** The parameters that decide how much room the actors need. */
   get demand() {
-    const { placing, ledgers, daemons } = this.#profile
-    return { placing, daemons, actors: this.#placed, types: TYPES[ledgers].length }
+    const { placing, ledgers } = this.#profile
+    return { placing, actors: this.actors.length, types: TYPES[ledgers].length }
   }
 
   /** Number of unanswered calls from running peers. */
@@ -168,8 +158,7 @@ export class Workload {
     const token = `${peer.id}#${this.#next++}`
     const start = mesh.clock.now
     const now = (): number => mesh.clock.now
-    const { boot, registry } = peer.driver
-    if (other.type === DAEMON && !registry?.peers.has(other.name as PeerId)) history.early(token)
+    const { boot } = peer.driver
     const call = async <Result = Seen>(method: string, ...args: unknown[]): Promise<Result | undefined> => {
       const over = this.onCall(peer, actor.key)
       try {

@@ -110,8 +110,7 @@ export class World {
     )
     this.#first = peers
     this.#cipher = profile.encrypted ? new Cipher(new Uint8Array(32).fill(7), bytesFrom(seed)) : undefined
-    const able = peers.filter((id) => this.#cipherOf(id) === this.#cipher)
-    this.work = new Workload(profile, seededRandom(seed ^ 0x0a11), able)
+    this.work = new Workload(profile, seededRandom(seed ^ 0x0a11))
     this.kv = profile.kv ? new KvWork(profile, seededRandom(seed ^ 0x0b22)) : undefined
     this.nested = profile.nested ? new NestedWork(profile, seededRandom(seed ^ 0x0c33)) : undefined
     this.keyed = profile.keys ? new KeyedWork(profile, seededRandom(seed ^ 0x0e55)) : undefined
@@ -126,7 +125,6 @@ export class World {
         KV_TYPE,
         LIMITS_TYPE,
         DEAD_LETTERS_TYPE,
-        'DaemonLedger',
         'Ledger',
         'WideLedger',
         KEYED_TYPE,

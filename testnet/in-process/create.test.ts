@@ -192,19 +192,6 @@ test('labels place actors, and a type with isolation runs without its module', a
   expect(mesh.hostOf(model)).toBe(0)
 })
 
-test('daemons exist from the start, and their alarms run without a call', async () => {
-  class Probe extends Counter {
-    static readonly options: ActorOptions = { daemon: true }
-    protected override onActivate() {
-      this.schedule.with({ id: 'daily' }).every(86_400_000, 'add')
-    }
-  }
-  await using mesh = await createTestMesh({ actors: { Probe } })
-  const daemons = mesh.node.daemons(Probe)
-  await mesh.advance('1 week')
-  expect(await Promise.all(daemons.map(({ ref }) => ref.add(0)))).toEqual([7, 7, 7])
-})
-
 test('onDeactivate has its real time at a restart and at the end, and does not run at a crash', async () => {
   class Tidy extends Counter {
     protected override async onDeactivate(reason: DeactivateReason) {

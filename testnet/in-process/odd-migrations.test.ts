@@ -207,29 +207,6 @@ test('a sleeper keeps its alarm and its idempotency keys through a migration and
   expect([await set(1), await set(500_000)]).toEqual([1, 1])
 })
 
-test('daemons go to a new version and back', async () => {
-  class Old extends Actor {
-    static readonly options = { daemon: true }
-    override state: object = { euros: 3 }
-    all() {
-      return this.state
-    }
-  }
-  class New extends Old {
-    static readonly version = 1
-    static migrate = ({ euros }: { euros: number }) => ({ cents: 100 * euros })
-    static downgrade = ({ cents }: { cents: number }) => ({ euros: 1 + cents / 100 })
-    override state = { cents: 0 }
-  }
-  const { mesh, call, deploy } = await stage(Old, 3)
-  await mesh.advance(1000)
-  await deploy(New)
-  expect(await mesh.node.migrate('Account')).toMatchObject({ phase: 'done' })
-  expect(await mesh.node.migrate('Account', { to: 0 })).toMatchObject({ phase: 'done' })
-  await deploy(Old)
-  for (const peer of mesh.peers) expect(await call(mesh.peer(peer).peerId, 'all')).toEqual({ euros: 4 })
-})
-
 test('[older-owner-voids-pass]: actors that an old host creates after the pass are converted, too', async () => {
   class New extends Owned {
     static readonly version = 1

@@ -173,9 +173,9 @@ test('changes that a relaxed checkpoint has not written yet are taken back, too'
   expect(await it.cents('a')).toEqual([5])
 })
 
-test('daemons go back, and a watch sees that', async () => {
+test('a watch sees that its actor goes back', async () => {
   class Meter extends Actor<{ count: number }> {
-    static readonly options = { daemon: true, readOnly: ['count'] } as const
+    static readonly options = { readOnly: ['count'] } as const
     override state = { count: 0 }
     add() {
       this.state.count++
@@ -185,8 +185,9 @@ test('daemons go back, and a watch sees that', async () => {
     }
   }
   const { mesh, mark } = await stage({ peers: 3, actors: { Meter } })
+  for (const name of ['a', 'b', 'c']) await mesh.node.createActor(Meter, name)
   const at = await mark()
-  const { ref } = mesh.node.daemons(Meter)[0]!
+  const ref = mesh.node.actor(Meter, 'a')
   await ref.add()
   const counts = ref.watch.count()[Symbol.asyncIterator]()
   expect((await counts.next()).value).toBe(1)

@@ -66,17 +66,6 @@ class Cart extends Actor {
 
 const options = { peers: 3, actors: { Cart, Shop } }
 
-test('a daemon that has deleted itself begins anew, because each peer has one', async () => {
-  class Tray extends Cart {
-    static override readonly options = { ...Cart.options, daemon: true }
-  }
-  await using mesh = await createTestMesh({ actors: { Tray } })
-  const { ref } = mesh.node.daemons(Tray)[0]!
-  await ref.addLast()
-  await mesh.advance('1 minute')
-  expect(await ref.add('tea')).toBe(1)
-})
-
 test('the caller gets its answer, and its next call reaches a new actor', async () => {
   await using mesh = await createTestMesh(options)
   for (const through of [mesh.node, ...mesh.peers.map((peer) => mesh.peer(peer))]) {

@@ -27,13 +27,12 @@ const headOf = (peers: readonly Peer[]): Peer | undefined => peers.find(({ live 
 
 /** Why the shard must not live there beside the others; empty where it may. */
 export function objection(shard: HostedShard, peer: Peer, peers: readonly Peer[], owners: Owners): string {
-  const { resources = {}, apartFrom = [], owner, peer: bound } = shard.placement ?? {}
+  const { resources = {}, apartFrom = [], owner } = shard.placement ?? {}
   if (!peer.live || peer.leaving || !peer.canHost) return 'not there'
   if (!peer.types.includes(shard.type)) return 'type'
   if ((peer.capabilities?.[shard.type]?.version ?? 0) < (shard.version ?? 0)) return 'version'
   for (const [label, value] of Object.entries(shard.labels)) if (peer.labels[label] !== value) return 'labels'
   if (shard.keyId !== undefined && shard.keyId !== peer.keyId) return 'key'
-  if (bound !== undefined && bound !== peer.peer) return 'bound to another peer'
   if (owner === 'head' && peer !== headOf(peers)) return 'not the head'
   const there = [...owners.values()].filter(
     (other) => other.owner === peer.boot && other.shard.key !== shard.key,
@@ -119,7 +118,6 @@ const anyShard = (name: string): fc.Arbitrary<HostedShard> =>
       apartFrom: fc.option(fc.constantFrom(['Cache'], ['Clock', 'Cache']), { nil: undefined, freq: 6 }),
       owner: fc.option(fc.constant('head' as const), { nil: undefined, freq: 6 }),
       keyId: fc.option(fc.constant('k1'), { nil: undefined, freq: 8 }),
-      peer: fc.option(fc.constantFrom(peerId('p0'), peerId('p1')), { nil: undefined, freq: 8 }),
       version: fc.constantFrom(0, 0, 1),
     })
     .map(({ type, labels, keyId, version, ...placement }) => ({

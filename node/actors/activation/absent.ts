@@ -68,8 +68,8 @@ export function answerWithoutObject(
   if (mayCreate(info, frame)) {
     if (isCallback && !system) return refusal(calledBack(actor))
     const { quota } = services.mesh
-    // Even a first call that is discarded leaves a tombstone. But there are only so many daemons and parts of the mesh.
-    const mayBegin = mayGrow(permitFor(frame, quota)) || info.daemon || isReserved(info.name)
+    // Even a first call that is discarded leaves a tombstone. But there are only so many parts of the mesh.
+    const mayBegin = mayGrow(permitFor(frame, quota)) || isReserved(info.name)
     return mayBegin ? undefined : diskFullAnswer(quota)
   }
   if (info.hasStandIns && info.readOnly.has(method) && !frame.mustExist) return 'stand in'

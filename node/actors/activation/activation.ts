@@ -278,7 +278,7 @@ export class Activation {
     if (this.log.now?.taskQueue.hasCommits) return false // [decision-stays-until-applied]
     const isProvisional = this.log.now?.absence === 'provisional'
     const idleMs = (info.idleMs ?? services.limits.idleMs) || (isProvisional ? PROVISIONAL_MS : 0)
-    if (idleMs === 0 && (!isUrgent || info.daemon)) return false
+    if (idleMs === 0 && !isUrgent) return false
     if (phase !== 'serving') return phase === 'idle'
     const isIdle = this.#live!.isIdleSince(services.clock.now() - (isUrgent ? 0 : idleMs), isUrgent)
     const watches = services.watches.of(this.entry.key)

@@ -376,27 +376,6 @@ export class Execution {
   }
 
   #read(job: Job): Later {
-    if (!this.#isCreatedByRead) return this.#runRead(job)
-    const create = (): Later => {
-      if (this.#isCreatedByRead) {
-        this.#comeIntoBeing()
-        this.recordOwn(undefined, [], '#create ')
-      }
-      job.endClaim?.(this.#init.log) // The read may take long.
-      return this.#runRead(job)
-    }
-    const checking = this.#check(job, undefined)
-    if (checking === undefined) return create()
-    // It counts as running, so a drain interrupts it.
-    job.runsSince = this.#init.services.clock.now()
-    return checking.then(() => (this.#init.jobs.has(job) ? create() : undefined))
-  }
-
-  get #isCreatedByRead(): boolean {
-    return this.#init.info.daemon && this.#init.log.absence === 'provisional' && this.#writing === 0
-  }
-
-  #runRead(job: Job): Later {
     const view = this.#init.gate.view(job.frame)
     const outcome = this.#execute('read', job, view.base, view.leave, undefined)
     return after(outcome, (done) => this.#hasRead(job, view, done))

@@ -45,7 +45,7 @@ export async function adminCall(
     await mesh.catchUp(timeoutMs)
     const shard = mesh.registry!.shards.of(key)
     if (shard === undefined) throw noSuchActor(key)
-    // The shard may never get an owner, as when a daemon's peer is gone. It has no other actor, so drop it whole.
+    // The shard may never get an owner, as when the only peer with its resources is gone. It has no other actor, so drop it whole.
     if (shard.owner === null && method === DELETE && !keepName && !isHashed(shard.key)) {
       if (shard.segments.length > 0 && !force)
         throw new MeshUnavailableError(

@@ -5,7 +5,7 @@ import { capabilityAt } from '../../../mesh/capabilities.ts'
 import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
-import { BadInputError, UnknownTypeError } from '../../api/errors.ts'
+import { UnknownTypeError } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import type { Clock } from '../../ports/ports.ts'
@@ -108,7 +108,7 @@ export class UnusedShards {
   }
 
   /** Why the shard must not be placed: an error if that is final, a text if it may be transient. */
-  #refusalOf({ key, type, name, info }: Target, method: string | undefined): Error | string | undefined {
+  #refusalOf({ key, type, info }: Target, method: string | undefined): Error | string | undefined {
     const { shards, peers } = this.#mesh.registry!
     const layout = shards.types.get(type)?.layout
     const classes = [...peers.values()].flatMap((peer) => capabilityAt(peer, type) ?? [])
@@ -119,12 +119,6 @@ export class UnusedShards {
       const known = [...types].filter((each) => !isReserved(each)).sort()
       return new UnknownTypeError(
         `no peer of the mesh has the class ${type}. Start one with that class (${known.length === 0 ? 'no classes are known' : `known are ${known.join(', ')}`})`,
-      )
-    }
-    if (layout === 'daemon' && !peers.keys().some((peer) => peer === name)) {
-      if (live(this.#mesh).some(({ peer }) => peer === name)) return 'its peer is just joining the mesh'
-      return new BadInputError(
-        `${type} is a daemon, so each peer has one, which is named by the peer's ID. ${JSON.stringify(name)} is not the ID of a peer in this mesh: node.daemons(${type}) lists all`,
       )
     }
     // A dedicated shard takes room on every peer, and resources on one ([only-creators-create]).

@@ -436,8 +436,8 @@ export class Host {
     }
     if (isEnding(last)) return 'it is being deleted'
     if (!isKept(last)) {
-      if (info.hasStandIns || (frame.depth && !info.daemon)) return entryIn(shard, actor, NO_INCARNATION)
-      if (info.daemon || (activation?.jobs.size ?? 0) > 0) return 'it is being created'
+      if (info.hasStandIns || frame.depth) return entryIn(shard, actor, NO_INCARNATION)
+      if ((activation?.jobs.size ?? 0) > 0) return 'it is being created'
     }
     const error = isKept(last) ? wasStopped(actor) : notFound(actor, info.creates)
     // Another owner may have created it by now.
@@ -647,7 +647,8 @@ export class Host {
     this.#init.watches.check()
     this.#residents.follow()
     this.places.follow(new Set(registry.boots.keys().filter((boot) => standingOf(registry, boot) === 'live')))
-    for (const shard of registry.shards.values()) if (shard.owner === this.#init.boot) this.#serve(shard)
+    for (const shard of registry.shards.values())
+      if (shard.owner === this.#init.boot && shard.status.kind === 'moving') void this.#handOvers.add(shard)
     if (this.#wasPaused && !registry.isPaused) {
       this.#init.wakeUps.resume() // [pause-forgets-nothing]
       this.#waker.startOver()
@@ -658,13 +659,6 @@ export class Host {
     this.#inspector.look()
     this.#checks.look()
     markOwn('hand-over')
-  }
-
-  #serve(shard: ShardEntry): void {
-    const { key, status, vacancy } = shard
-    const { daemon, idleMs } = this.#init.types.find(typeOfActor(key))!
-    if (status.kind === 'moving') void this.#handOvers.add(shard)
-    else if (daemon && idleMs === 0 && !vacancy && !this.#activations.get(key)?.live) this.wake(key)
   }
 }
 

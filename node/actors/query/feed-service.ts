@@ -128,7 +128,7 @@ export function decodeState({ makeRef, limits }: QueryParts, actor: ActorKey, co
 }
 
 /**
- * Why no host can take that dedicated shard; otherwise empty. That may last for weeks, as with a daemon whose peer is away. So
+ * Why no host can take that dedicated shard; otherwise empty. That may last for weeks, as while the only peer with a GPU is away. So
  * if its state is old, passes, indexes and feeds treat it as unfit, and do not wait for it.
  */
 export const whyStranded = ({ mesh }: QueryParts, { key, owner }: ShardEntry): string =>

@@ -46,18 +46,8 @@ test.each<[keyof ActorOptions, unknown]>([
   ['apartFrom', 'Index'],
   ['apartFrom', ['a/b']],
   ['owner', 'atlas'],
-  ['daemon', 'yes'],
 ])('%s: %j is refused, with the class and the option', (option, value) => {
   const options = { [option]: value } as ActorOptions
   expect(() => described(options)).toThrow(BadInputError)
   expect(() => described(options)).toThrow(`Trainer.options.${option} is `)
-})
-
-test.each<[keyof ActorOptions, unknown]>([
-  ['owner', 'head'],
-  ['spread', 'peer'],
-  ['preferLabels', { disk: 'ssd' }],
-])('a daemon with %s is refused', (option, value) => {
-  const options = { daemon: true, [option]: value } as ActorOptions
-  expect(() => described(options)).toThrow(`Trainer.options.${option} is ${JSON.stringify(value)}: a daemon`)
 })

@@ -9,12 +9,7 @@ import { BadInputError } from '../../api/errors.ts'
 export function placementOf(type: string, input: ActorOptions): Placement | undefined {
   const wrong = (option: string, value: unknown, expected: string): BadInputError =>
     new BadInputError(`${type}.options.${option} is ${JSON.stringify(value)}: ${expected}`)
-  const { resources, preferLabels, spread, apartFrom, owner, daemon } = input
-  if (daemon !== undefined && typeof daemon !== 'boolean') throw wrong('daemon', daemon, 'true or false')
-  if (daemon === true)
-    for (const [option, value] of Object.entries({ owner, spread, preferLabels }))
-      if (value !== undefined)
-        throw wrong(option, value, 'a daemon lives on every peer that can run it, so leave it out')
+  const { resources, preferLabels, spread, apartFrom, owner } = input
   if (resources !== undefined) checkResources(resources, `${type}.options.resources`)
   if (preferLabels !== undefined) checkLabels(preferLabels, `${type}.options.preferLabels`)
   if (spread !== undefined && (typeof spread !== 'string' || spread === ''))

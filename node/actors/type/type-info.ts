@@ -52,8 +52,6 @@ export interface TypeInfo extends TypeEntry {
   readonly maxRetries: number
   /** For sends and alarms whose method throws. */
   readonly retry: RetryPolicy
-  /** Each peer has its own actor of this type. */
-  readonly daemon: boolean
   /** 0: never passivated. Undefined: the runtime's default. */
   readonly idleMs: number | undefined
 }
@@ -102,7 +100,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
         `${name}.options.volatile names ${method}, which is not in readOnly. List it there, too`,
       )
   const options = registryOptions(name, input)
-  const layout = input.daemon === true ? 'daemon' : layoutOf(name, options)
+  const layout = layoutOf(name, options)
   return {
     name,
     type,
@@ -127,8 +125,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     relaxed: relaxedOf(name, input, allMethods),
     maxRetries: limit(name, 'maxRetries', input.maxRetries ?? -1, -1),
     retry: retryPolicyOf(`${name}.options.retry`, input.retry),
-    daemon: input.daemon === true,
-    idleMs: idleMsOf(name, input),
+    idleMs: input.idleMs === undefined ? undefined : limit(name, 'idleMs', input.idleMs, 0),
   }
 }
 
@@ -162,14 +159,12 @@ const layoutOf = (name: string, { placement = {} }: ClassOptions): TypeEntry['la
 
 function createsOf(
   name: string,
-  { creates, daemon }: ActorOptions,
+  { creates }: ActorOptions,
   methods: ReadonlySet<string>,
   readOnly: ReadonlySet<string>,
 ): ReadonlySet<string> {
   const writes = new Set([...methods].filter((method) => !readOnly.has(method)))
-  if (creates === undefined) return daemon ? methods : writes
-  if (daemon)
-    throw new BadInputError(`${name} is a daemon, which its peer creates. Leave ${name}.options.creates out`)
+  if (creates === undefined) return writes
   const wrong = Array.isArray(creates) ? creates.find((method) => !writes.has(method)) : creates
   if (wrong === undefined) return new Set(creates)
   throw new BadInputError(
@@ -206,12 +201,6 @@ function checkIsActor(type: ActorClass, given: string | undefined): void {
       ? `${name} extends Actor of an earlier import: actor-mesh was loaded twice from ${here}. Where a test runner resets modules, import the class again, too`
       : `${name} extends the Actor of another copy of actor-mesh, which lies in ${other}; this one lies in ${here}. Install one for both: "npm ls actor-mesh" shows who brings them, "npm dedupe" may be enough`,
   )
-}
-
-/** Daemons are passivated only if their type says so. */
-function idleMsOf(name: string, { idleMs, daemon }: ActorOptions): number | undefined {
-  if (idleMs !== undefined) return limit(name, 'idleMs', idleMs, 0)
-  return daemon === true ? 0 : undefined
 }
 
 function hasOwnState(name: string, methods: ReadonlySet<string>, { reads }: ActorOptions): boolean {
@@ -261,7 +250,6 @@ const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
   spread: true,
   apartFrom: true,
   owner: true,
-  daemon: true,
   idleMs: true,
   readOnly: true,
   volatile: true,

@@ -189,7 +189,7 @@ export const commands: Variants<Command, 'kind'> = {
             creates: types,
             indexes: optional(labels),
             consumers: optional(record(name, count)),
-            layout: oneOf('hashed', 'dedicated', 'daemon'),
+            layout: oneOf('hashed', 'dedicated'),
             options: classOptions,
           }),
         ),

@@ -297,7 +297,7 @@ const OBSERVED: readonly Observed[] = [
     name: 'actor_mesh.paused',
     unit: '{state}',
     description:
-      '1 from a restore until "mesh resume". Alarms, jobs, workflows, consumers and daemons wait meanwhile.',
+      '1 from a restore until "mesh resume". Alarms, jobs, workflows and consumers wait meanwhile.',
     values: ({ isPaused }) => [[Number(isPaused)]],
   },
   {

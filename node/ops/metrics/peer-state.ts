@@ -13,7 +13,7 @@ import type { ArchiveStatus } from '../../api/archive.ts'
 import type { BackgroundMetrics, DiskMetrics } from '../../api/metrics.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
-import { isUnfit, type PlacedActor, partsOf, stateOf } from '../observe/placed-actor.ts'
+import { isUnfit, partsOf, stateOf } from '../observe/placed-actor.ts'
 import type { Readiness } from '../observe/readiness.ts'
 
 /** The calls of all actors of one type here. */
@@ -128,16 +128,10 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
   }
 }
 
-/** A daemon without an owner only waits for its own peer. */
-function standingOf(actor: PlacedActor): string {
-  if (actor.owner === null && actor.options.placement?.peer !== undefined) return actor.status.kind
-  return isUnfit(actor) ? 'unfit' : stateOf(actor)
-}
-
 function byStanding(shards: readonly ShardEntry[]): ReadonlyMap<string, number> {
   const counts = new Map([['waiting', 0]])
   for (const { actor, count } of shards.flatMap(partsOf)) {
-    const standing = standingOf(actor)
+    const standing = isUnfit(actor) ? 'unfit' : stateOf(actor)
     if (standing === 'running' && !isCounted(actor)) continue
     // The registry knows only some of the stopped names.
     if (standing !== 'stopped') counts.set(standing, (counts.get(standing) ?? 0) + count)

@@ -53,8 +53,7 @@ type Lock = NonNullable<CallsNow['running'][number]['lock']>
 const LONG_MS = 1000
 const MOST_NAMED = 5
 /** Continues "the mesh". */
-export const PAUSED =
-  'is paused since its restore, so its alarms, jobs, workflows, consumers and daemons wait'
+export const PAUSED = 'is paused since its restore, so its alarms, jobs, workflows and consumers wait'
 const RETRY_OR_DROP =
   'Correct the cause of a dead letter. Then "mesh dead-letters retry <id>" runs it again; "mesh dead-letters drop <id>" deletes it.'
 
@@ -253,7 +252,6 @@ function place({ entry, status }: SeenActor, { able }: Known): readonly string[]
   const { labels, placement = {} } = entry.options
   if (status.peer === null) return []
   const at = `${entry.key} lives on ${status.peer.name}`
-  if (status.daemonOf !== undefined) return [`${at}, as this peer's daemon, and nowhere else.`]
   if (placement.owner === 'head') return [`${at}, because its type lives on the head.`]
   const needs = [
     ...Object.entries(labels).map(([name, value]) => `${name}=${value}`),

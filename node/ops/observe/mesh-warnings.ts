@@ -188,9 +188,6 @@ const unintendedRisks = (driver: MeshDriver): readonly Warning[] =>
       afterMs: ALONE_MS,
     }))
 
-/** A daemon only ever waits for its own peer, and the list of members shows whether that is away. */
-const isBound = ({ options }: PlacedActor): boolean => options.placement?.peer !== undefined
-
 /** `mesh status` names this many waiting actors; `mesh actors` lists all. */
 const WAITING_LISTED = 3
 
@@ -223,7 +220,7 @@ function waitingActors(driver: MeshDriver): readonly Warning[] {
 function whyItWaits(actor: PlacedActor, driver: MeshDriver): string {
   const { key, shard, owner, poisonChecks, notice } = actor
   if (notice?.status === 'stopped' || isUnfit(actor)) return ''
-  if (owner === null) return isBound(actor) ? '' : driver.whyNoOwner(shard)
+  if (owner === null) return driver.whyNoOwner(shard)
   if (notice?.status === 'halted') return `${key} waits: ${notice.text}`
   const quarantined = poisonChecks.find(isQuarantined)
   if (quarantined !== undefined) return quarantineReason(actor, quarantined)

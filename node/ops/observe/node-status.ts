@@ -266,7 +266,6 @@ export function actorStatus(actor: PlacedActor, driver: MeshDriver, runtime: Run
     ...(isUnfit(actor) && { unfit: true }),
     replicas: replicasOf(driver, actor).map(({ peer }) => peerRef(driver, peer)),
     replicasWanted: actor.options.class.replicas,
-    ...(actor.options.placement?.peer && { daemonOf: actor.options.placement.peer }),
     ...(actor.owner === driver.boot ? runtime.savedOf(actor.key) : undefined),
   }
 }

@@ -397,7 +397,6 @@ function ofOwners({ registry, here }: Seen): readonly Finding[] {
       host === lost ? [] : { ...host, occupancy: host.occupancy.copy() },
     )
     return registry.shards.alikeAt(lost.boot).flatMap(({ type, options, version, count }): Finding[] => {
-      if (options.placement?.peer !== undefined) return [] // a daemon is meant to end with its peer
       const actor = { ...options, type, version }
       const suitable = others.filter((host) => suits(host, actor))
       const found = (why: string): Finding[] => [

@@ -488,8 +488,8 @@ function checkedType(node: MeshNode, name: string, exposed: Exposed): TypeInfo {
   if (typeof exposed?.type !== 'function' || typeof exposed.allow !== 'function' || !exposed.methods)
     throw new BadInputError(`actors.${name} must be expose(${name}, { allow, methods })`)
   checkNames(exposed, { type: true, allow: true, methods: true, presence: true }, `actors.${name}`)
-  // A reference knows the name that the node has for the class. A peer's ID is a name that even a daemon can have.
-  const { type } = Reflect.get(node.actor(exposed.type, node.peerId), REFERENT)
+  // A reference knows the name that the node has for the class.
+  const { type } = Reflect.get(node.actor(exposed.type, 'any'), REFERENT)
   const info = describeType(exposed.type, type)
   for (const [method, schemas] of Object.entries(exposed.methods)) {
     if (!info.methods.has(method))

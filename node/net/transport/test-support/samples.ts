@@ -53,7 +53,6 @@ const placement = {
   spread: 'zone',
   apartFrom: ['C'],
   owner: 'head',
-  peer,
 }
 const capability = { version: 2, methods: ['m'], creates: ['m'] }
 export const commands = [

@@ -181,9 +181,6 @@ export class FakeNode implements MeshNode {
 
   readonly kv: KeyValueStore = fakeKv()
 
-  daemons(): [] {
-    return []
-  }
   /** A reference with only `history` and `rewind`. */
   actor(type: string | ActorClass, name: string): never {
     const key = `${String(type)}/${name}`
