@@ -53,7 +53,7 @@ export function watch(promise: Promise<unknown>): { settled: boolean } {
 
 class Dedicated extends Ledger {
   static readonly actorName = 'Ledger'
-  static override readonly options = { ...Ledger.options, spread: 'peer' }
+  static override readonly options = { ...Ledger.options, resources: {} }
 }
 
 /** Ledgers with each layout of shards. */

@@ -91,7 +91,7 @@ async function stage(options: ActorOptions, more: ActorMeshOptions = {}) {
 
 describe.each<[string, ActorOptions]>([
   ['in a hashed shard', {}],
-  ['in a dedicated shard', { spread: 'peer' }],
+  ['in a dedicated shard', { resources: {} }],
 ])('%s', (_, layout) => {
   test.each(['close', 'delete'])(
     '[repeat-outlives-actor] a %s whose answer is lost ends none of the next actors',
@@ -151,7 +151,7 @@ describe.each<[string, ActorOptions]>([
     await crash('greeted')
     await mesh.clock.run(65_000)
     expect([await at.exists('greeted'), await tokens('inbox')]).toEqual([false, []])
-    if (layout.spread) expect(at.entry('greeted')!.vacancy).toBe('vacant')
+    if (layout.resources) expect(at.entry('greeted')!.vacancy).toBe('vacant')
     await call('greeted', 'add', 'x')
     await mesh.clock.run(500)
     expect([await tokens('greeted'), await tokens('inbox')]).toEqual([['x'], ['welcome']])
@@ -198,8 +198,8 @@ describe.each<[string, ActorOptions]>([
     await remove('kept', true)
     await expireTombstones(at)
     roll('a')
-    await mesh.clock.run(layout.spread ? 70_000 : 5000)
-    if (layout.spread) expect(at.entry('a')).toBeUndefined()
+    await mesh.clock.run(layout.resources ? 70_000 : 5000)
+    if (layout.resources) expect(at.entry('a')).toBeUndefined()
     else {
       const { driver } = mesh.peers.get(at.head)!
       const name = { actor: at.key('a'), epoch: at.entry('a')!.epoch }
@@ -301,7 +301,7 @@ describe.each<[string, ActorOptions]>([
     }
     await remove('a')
     await expireTombstones(at)
-    await mesh.clock.run(layout.spread ? 70_000 : 0)
+    await mesh.clock.run(layout.resources ? 70_000 : 0)
     await withFiles(restore('a'))
     await mesh.clock.run(2000)
     const { state } = await mesh.await(runtime.stateOf(at.key('a'), undefined))
@@ -343,7 +343,7 @@ test('[vacant-shard-holds-nothing] an absent actor is not found at once, althoug
 })
 
 test('a send that is delivered again after a failover succeeds, although its result is not stored', async () => {
-  const { at, mesh, app, call, tokens, crash } = await stage({ spread: 'peer' })
+  const { at, mesh, app, call, tokens, crash } = await stage({ resources: {} })
   for (const name of ['sender', 'inbox']) await call(name, 'open', name)
   const host = at.owner('sender')
   expect(at.owner('inbox')).not.toBe(host)

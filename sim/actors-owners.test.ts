@@ -302,18 +302,14 @@ test.each([1, 2, 3])(
   'seed %d: a new owner that had no actors writes to live replicas only, so its loss is survived at once',
   async (seed) => {
     const busy = nameOf(4)
-    class Near extends Ledger {
-      static readonly actorName = 'Ledger'
-      static override readonly options = { ...Ledger.options, preferLabels: { seat: busy } }
-    }
-    const at = await meshOf(7, {
-      seed,
-      settings: { rebalanceMoves: 0 },
-      describe: (id) => ({ labels: { seat: id } }),
-      types: [Near, WideLedger],
-    })
+    const at = await meshOf(7, { seed, settings: { rebalanceMoves: 0 } })
     const names = Array.from({ length: 40 }, (_, n) => `no ${n}`)
-    for (const name of names) await at.call(busy, name, 'add', 'first')
+    const { driver } = at.mesh.peers.get(busy)!
+    for (const name of names) {
+      await at.mesh.await(driver.command({ kind: 'shard', actor: at.key(name), owner: driver.boot }))
+      await at.call(busy, name, 'add', 'first')
+      expect(at.owner(name)).toBe(busy)
+    }
     await at.mesh.clock.run(1000)
     const lost = at.boot(busy)
     at.mesh.kill(busy)

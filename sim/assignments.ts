@@ -5,7 +5,7 @@
 //  2. In the registry of one process, epochs only grow, also if a shard is dropped [epoch-never-repeats].
 //  3. A dead boot stays dead and owns no shard. A report names every shard that it had.
 //  4. A term is one log, written by one boot.
-//  5. No boot has more actors than its peer has room for, or two actors that must be apart (room.ts).
+//  5. No boot has more actors than its peer has room for (room.ts).
 
 import type { PeerId } from '../mesh/ids.ts'
 import type { Pointer } from '../mesh/log-types.ts'

@@ -1,4 +1,4 @@
-// Directed scenarios of placement: conditions for owners, waiting actors, and moves to better owners.
+// Directed scenarios of placement: conditions for owners, waiting actors, and rebalancing.
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
@@ -15,13 +15,9 @@ class PinnedLedger extends Ledger {
   static readonly actorName = 'Ledger'
   static override readonly options = { ...Ledger.options, owner: 'head' as const }
 }
-class LonelyLedger extends Ledger {
+class DedicatedLedger extends Ledger {
   static readonly actorName = 'Ledger'
-  static override readonly options = { ...Ledger.options, apartFrom: ['WideLedger'] }
-}
-class NorthernLedger extends Ledger {
-  static readonly actorName = 'Ledger'
-  static override readonly options = { ...Ledger.options, preferLabels: { zone: 'north' } }
+  static override readonly options = { ...Ledger.options, resources: {} }
 }
 
 const index = (id: PeerId): number => Number(id.slice(-2))
@@ -29,7 +25,6 @@ const withGpu =
   (...indexes: number[]) =>
   (id: PeerId) =>
     indexes.includes(index(id)) ? { resources: { gpu: 1 } } : {}
-const northernNewcomer = (id: PeerId) => (index(id) === 9 ? { labels: { zone: 'north' } } : {})
 const why = (at: ActorMesh, name: string, peer: PeerId): string =>
   at.mesh.peers.get(peer)!.driver.whyNoOwner(at.key(name))
 /** Numbers of actors per peer. */
@@ -125,19 +120,6 @@ test('only force deletes an actor that no peer can host, because its last sends 
   expect(at.entry('a')).toBeUndefined()
 })
 
-test('types that must be apart never share a peer, whichever comes first', async () => {
-  const at = await meshOf(2, { types: [LonelyLedger, WideLedger] })
-  const [zero, one] = at.ids as [PeerId, PeerId]
-  await at.call(zero, 'a', 'add', 'a1')
-  for (const name of ['wide-1', 'wide-2', 'wide-3']) await at.call(zero, name, 'add', 'x')
-  const alone = at.owner('a')
-  for (const name of ['wide-1', 'wide-2', 'wide-3']) expect(at.owner(name)).not.toBe(alone)
-  for (const name of ['b', 'c']) await at.call(one, name, 'add', 'x')
-  expect([at.owner('b'), at.owner('c')]).toEqual([alone, alone])
-  await expect(at.move('a', at.others(alone)[0]!)).rejects.toThrow('a is at')
-  expect(at.owner('a')).toBe(alone)
-})
-
 test('the head changes, by a loss and by a hand-over: the pinned actor follows with its state', async () => {
   const at = await meshOf(5, { types: [PinnedLedger, WideLedger], settings: { rebalanceMoves: 0 } })
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
@@ -201,8 +183,8 @@ test('a new peer gets its share of actors under load: each call takes effect onc
 })
 
 test('only a few actors move at a time: four begin, and more a second later', async () => {
-  const at = await meshOf(3, { types: [NorthernLedger, WideLedger], describe: northernNewcomer })
-  const names = Array.from({ length: 14 }, (_, n) => `a${n}`)
+  const at = await meshOf(3, { types: [DedicatedLedger, WideLedger] })
+  const names = Array.from({ length: 60 }, (_, n) => `a${n}`)
   await at.mesh.await(Promise.all(names.map((name) => at.send(at.ids[0]!, name, 'add', ['x']))))
   const begun = new Map<string, number>()
   let most = 0
@@ -211,10 +193,9 @@ test('only a few actors move at a time: four begin, and more a second later', as
     for (const { key } of moving) if (!begun.has(key)) begun.set(key, at.mesh.clock.now)
     most = Math.max(most, moving.length)
   })
-  const newcomer = at.mesh.name(9)
-  await at.mesh.start(newcomer)
-  await at.mesh.until('all are in the north', () => names.every((name) => at.owner(name) === newcomer))
-  expect([begun.size, most]).toEqual([14, 4])
+  await at.mesh.start(at.mesh.name(9))
+  await at.mesh.until('the newcomer has its share', () => loads(at).at(-1)! >= 12)
+  expect([begun.size, most]).toEqual([12, 4])
   const times = [...begun.values()].sort((a, b) => a - b)
   times.forEach((time, n) => {
     const fifth = times[n + 4]
@@ -259,11 +240,12 @@ test('with rebalanceMoves: 0, a new peer gets no running actors', async () => {
   expect(loads(at)[2]).toBe(0)
 })
 
-test('an actor moves to a new peer with a preferred label, but [recover-before-balancing] not while a lost peer is being recovered', async () => {
-  const at = await meshOf(5, { types: [NorthernLedger, WideLedger], describe: northernNewcomer })
-  const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
-  await at.call(zero, 'a', 'add', 'a1')
-  const victim = at.owner('a') === one ? two : one
+test('actors move to a new peer, but [recover-before-balancing] not while a lost peer is being recovered', async () => {
+  const at = await meshOf(5, { types: [DedicatedLedger, WideLedger] })
+  const [zero, victim] = at.ids as [PeerId, PeerId]
+  const names = Array.from({ length: 40 }, (_, n) => `a${n}`)
+  await at.mesh.await(Promise.all(names.map((name) => at.send(zero, name, 'add', ['first']))))
+  const epochs = (): number[] => names.map((name) => at.entry(name)!.epoch)
   await at.place('wide-b', victim, 'b1')
   const boot = at.boot(victim)
   // The head does not hear that a journal is sealed.
@@ -271,12 +253,12 @@ test('an actor moves to a new peer with a preferred label, but [recover-before-b
     message.kind === 'sealed' && at.registry(zero).journals.has(message.log) ? 'lost' : 0
   at.mesh.kill(victim)
   await at.mesh.until('it is being recovered', () => at.mesh.peers.get(zero)!.driver.recoveries().has(boot))
-  const { epoch } = at.entry('a')!
+  const before = epochs()
   await at.mesh.start(at.mesh.name(9))
   await at.mesh.clock.run(10_000)
-  expect([at.entry('a')!.epoch, at.registry().boots.get(boot)?.status]).toEqual([epoch, 'live'])
+  expect([epochs(), at.registry().boots.get(boot)?.status]).toEqual([before, 'live'])
   at.mesh.network.fate = undefined
   await at.recovered(boot)
-  await at.mesh.until('it has moved north', () => at.owner('a') === at.mesh.name(9))
-  expect(await at.tokens(zero, 'a')).toEqual(['a1'])
+  await at.mesh.until('the newcomer has its share', () => loads(at).at(-1)! >= 5)
+  for (const name of names) expect(await at.tokens(zero, name)).toEqual(['first'])
 })

@@ -41,7 +41,7 @@ test.each(['closes its links', 'falls silent'])(
 
 test.each([
   ['a hashed shard', {}],
-  ['dedicated shards', { spread: 'peer' }],
+  ['dedicated shards', { resources: {} }],
 ] as const)(
   '[no-wait-for-ownerless] the last host leaves beside a visitor, with calls in %s',
   async (_, layout) => {

@@ -1,8 +1,7 @@
-// Finds states that no committed registry may have: a boot whose actors use more than its peer offers, two actors on
-// one boot although one of them must be apart from the other, or an actor away from
-// its key [registry-checks-placement]. This code is meant to be obvious, so it adds up everything each time.
+// Finds states that no committed registry may have: a boot whose actors use more than its peer offers, or an actor away
+// from its key [registry-checks-placement]. This code is meant to be obvious, so it adds up everything each time.
 
-import { type BootId, typeOfActor } from '../mesh/ids.ts'
+import type { BootId } from '../mesh/ids.ts'
 import type { PeerEntry, RegistryState, ShardEntry } from '../mesh/registry/types.ts'
 
 export function overcommitted({ shards, peers, keyId, keyChange }: RegistryState): string[] {
@@ -28,17 +27,11 @@ export function overcommitted({ shards, peers, keyId, keyChange }: RegistryState
           wrong.push(
             `[registry-checks-placement] ${owner} offers ${name}=${peer.resources?.[name] ?? 0} and its actors use ${sum}`,
           )
-    for (const one of there)
-      for (const other of there)
-        if (one !== other && one.options.placement?.apartFrom?.includes(typeOfActor(other.key)))
-          wrong.push(
-            `[registry-checks-placement] ${one.key} keeps apart from ${other.key}, and both are on ${owner}`,
-          )
   }
   return wrong
 }
 
-/** Shards that are not vacant, by owner, for owners with at least one shard that has conditions. */
+/** Shards that are not vacant, by owner, for owners with at least one shard that needs resources. */
 function neighbours(shards: Iterable<ShardEntry>): Map<BootId, ShardEntry[]> {
   const owners = new Map<BootId, ShardEntry[]>()
   for (const shard of shards) {
@@ -49,7 +42,6 @@ function neighbours(shards: Iterable<ShardEntry>): Map<BootId, ShardEntry[]> {
     else owners.set(owner, [shard])
   }
   for (const [owner, there] of owners)
-    if (!there.some(({ options: { placement } }) => placement?.resources || placement?.apartFrom))
-      owners.delete(owner)
+    if (!there.some(({ options: { placement } }) => placement?.resources)) owners.delete(owner)
   return owners
 }

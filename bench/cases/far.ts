@@ -8,7 +8,6 @@ import { compare } from '../harness/compare.ts'
 import { Worker } from '../harness/worker.ts'
 import { farPort } from '../mesh/far-port.ts'
 import { named, type PeerWorker } from '../mesh/mesh.ts'
-import { cellAt } from '../mesh/seated-actors.ts'
 import { startEtcd } from '../peers/etcd.ts'
 import { reservePorts, skipped, versionOf } from '../peers/foreign.ts'
 
@@ -33,9 +32,8 @@ export const far: Case = {
   async run(bench) {
     const hosts = await startHosts(bench)
     const host = hosts[0]!
-    const target = { type: cellAt(0), method: 'set', names: named('cell', ACTORS) }
+    const target = { type: 'FirstHostsCell', method: 'set', names: named('cell', ACTORS) }
     await host.run('once', { ...target, inFlight: ACTORS, bytes: BYTES })
-    await host.run('seated', 0)
     const distance = {
       proxy: (port: number) => farPort(bench, port, () => TRIP_MS),
       wrapper: SLOW_SYNCS.split(' '),

@@ -6,8 +6,7 @@ import { compare, type Subject } from '../harness/compare.ts'
 import { type Measured, measured, spread } from '../harness/statistics.ts'
 import { Worker } from '../harness/worker.ts'
 import { loseHost, populate, RETURN_AT_ONCE, victimOf } from '../mesh/losses.ts'
-import { named, startMesh } from '../mesh/mesh.ts'
-import { cellAt } from '../mesh/seated-actors.ts'
+import { startMesh } from '../mesh/mesh.ts'
 
 const PEERS = 5
 const TCP_FAIL_OVER = 'raw TCP to a standby'
@@ -91,15 +90,14 @@ export const restore: Case = {
     const times: number[] = []
     for (let round = 0; round < bench.rounds; round += 1) {
       const victim = await victimOf(mesh, round, false)
-      await populate(mesh, named(`kept-${round}`, 100), victim)
+      await populate(mesh, `kept-${round}`, 100, victim)
       const since = Date.now()
       mesh.hosts[victim]!.signal('SIGKILL')
       await mesh.client.run('noticed', `host-${victim}`)
-      times.push((await mesh.client.run('kept', { type: cellAt(victim), replicas: 3 })) - since)
+      times.push((await mesh.client.run('kept', { type: 'Cell', replicas: 3 })) - since)
       bench.say(`three replicas again after ${times.at(-1)} ms`)
       await mesh.hosts[victim]!.kill()
       await mesh.restart(victim)
-      await mesh.client.run('seated', victim)
     }
     return [
       {

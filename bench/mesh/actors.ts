@@ -53,6 +53,11 @@ export class ReadCart extends Cart {
   }
 }
 
+/** Lives on the first host. */
+export class FirstHostsCell extends Cell {
+  static readonly options: ActorOptions = { labels: { seat: '0' } }
+}
+
 /** Is passivated soon after each call. */
 export class Sleeper extends Cell {
   static readonly options: ActorOptions = { idleMs: 1000 }
@@ -81,7 +86,7 @@ export class Stepper extends Actor {
 
 /** Shows its last 50 posts. */
 export class Wall extends Actor {
-  static readonly options: ActorOptions = { readOnly: ['view'], preferLabels: { seat: '0' } }
+  static readonly options: ActorOptions = { readOnly: ['view'], labels: { seat: '0' } }
   override state = { count: 0, posts: [] as { text: string }[] }
   post(bytes: number): void {
     const text = ''.padEnd(bytes, `${++this.state.count} `)

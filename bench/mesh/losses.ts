@@ -3,10 +3,9 @@
 
 import { processorUs } from '../harness/processor.ts'
 import type { Measured } from '../harness/statistics.ts'
-import { type Mesh, named } from './mesh.ts'
-import { cellAt } from './seated-actors.ts'
+import type { Mesh } from './mesh.ts'
 
-/** A host that returns gets all its shards back at once, so that nothing moves during the next round. */
+/** A host that returns gets its share of the shards at once, so that nothing moves during the next round. */
 export const RETURN_AT_ONCE = { rebalanceMoves: 128 }
 
 const BYTES = 64
@@ -23,12 +22,19 @@ export interface Loss {
   readonly busyMs: number
 }
 
-/** Creates these actors, each with a state and three replicas, on host `victim`. */
-export async function populate(mesh: Mesh, names: readonly string[], victim: number): Promise<void> {
-  await mesh.client.run('create', { type: cellAt(victim), names, inFlight: 256 })
-  await mesh.client.run('seated', victim)
-  await mesh.client.run('once', { type: cellAt(victim), method: 'set', names, inFlight: 256, bytes: BYTES })
-  await mesh.client.run('kept', { type: cellAt(victim), replicas: 3 })
+/** Creates `count` cells, each with a state and three replicas, on host `victim`. Resolves with their names. */
+export async function populate(
+  mesh: Mesh,
+  prefix: string,
+  count: number,
+  victim: number,
+): Promise<readonly string[]> {
+  await mesh.client.run('balanced', mesh.hosts.length)
+  const names = await mesh.client.run('cellsOn', { host: `host-${victim}`, prefix, count })
+  await mesh.client.run('create', { type: 'Cell', names, inFlight: 256 })
+  await mesh.client.run('once', { type: 'Cell', method: 'set', names, inFlight: 256, bytes: BYTES })
+  await mesh.client.run('kept', { type: 'Cell', replicas: 3 })
+  return names
 }
 
 /** Index of a host that is the head, or that is not. */
@@ -46,9 +52,8 @@ export async function loseHost(
   { turn, actors, signal, head = false, busyMs }: Loss,
 ): Promise<Measured> {
   const victim = await victimOf(mesh, turn, head)
-  const names = named(`lost-${turn}`, actors)
-  await populate(mesh, names, victim)
-  const target = { type: cellAt(victim), method: 'set', names, bytes: BYTES }
+  const names = await populate(mesh, `lost-${turn}`, actors, victim)
+  const target = { type: 'Cell', method: 'set', names, bytes: BYTES }
   await mesh.client.run('calls', { ...target, inFlight: IN_FLIGHT, forMs: busyMs })
   const survivors = mesh.all.filter((peer) => peer !== mesh.hosts[victim])
   const [usedBefore, since] = [processorUs(survivors), Date.now()]
@@ -57,7 +62,6 @@ export async function loseHost(
   const used = processorUs(survivors) - usedBefore
   await mesh.hosts[victim]!.kill()
   await mesh.restart(victim)
-  await mesh.client.run('seated', victim)
-  await mesh.client.run('remove', { type: cellAt(victim), names })
+  await mesh.client.run('remove', { type: 'Cell', names })
   return { ...result, processorUs: used / actors }
 }

@@ -16,7 +16,7 @@ export interface Mesh {
   restart(index: number): Promise<void>
 }
 
-/** The label of host `n`, for actors that should begin there. */
+/** The label of host `n`, for actors that must live there. */
 const seat = (n: number): Readonly<Record<string, string>> => ({ seat: `${n}` })
 
 const PEER = new URL('./peer.ts', import.meta.url)

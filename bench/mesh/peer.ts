@@ -9,7 +9,6 @@ import { PrometheusMeter } from '../../node/ops/metrics/prometheus.ts'
 import { drive, each, type Load, offer, type Plan, payload } from '../harness/drive.ts'
 import { type Measured, measured } from '../harness/statistics.ts'
 import * as actors from './actors.ts'
-import { cellAt, seatedActors } from './seated-actors.ts'
 import * as shapedActors from './shaped-actors.ts'
 
 export { slowDisk } from '../../testnet/disk/slow.ts'
@@ -42,7 +41,7 @@ const until = async (
 
 /** Resolves with the peer's ID. */
 export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Promise<string> {
-  node = await createNode({ keep: true, ...options, actors: { ...actors, ...shapedActors, ...seatedActors } })
+  node = await createNode({ keep: true, ...options, actors: { ...actors, ...shapedActors } })
   return node.peerId
 }
 
@@ -129,17 +128,41 @@ export function create(wanted: {
   return each(names.length, inFlight, (n) => running().createActor(type, names[n]!))
 }
 
-/** Waits until the shards that a host has lost in an earlier round are back. */
-export const seated = (seat: number): Promise<void> =>
+/** Names of cells whose shards are on `host`. */
+export async function cellsOn(wanted: {
+  readonly host: string
+  readonly prefix: string
+  readonly count: number
+}): Promise<readonly string[]> {
+  const names: string[] = []
+  for (let n = 0; names.length < wanted.count; n++) {
+    const name = `${wanted.prefix}-${n}`
+    const host = running().actor('Cell', name).status()?.peer?.name
+    if (host === wanted.host) names.push(name)
+    if (host !== undefined) continue
+    // A shard gets its owner at its first use.
+    await running().createActor('Cell', name)
+    await running().deleteActor('Cell', name)
+  }
+  return names
+}
+
+/** Waits until these many hosts have about as many shards each, so that none moves any more (mesh/placement/rebalance.ts). */
+export const balanced = (hosts: number): Promise<void> =>
   until(
-    `all shards of ${cellAt(seat)} on their host`,
-    () =>
-      running()
-        .groups()
-        .every(
-          ({ type, status, peer }) =>
-            type !== cellAt(seat) || (status === 'running' && peer?.name === `host-${seat}`),
-        ),
+    'an even load',
+    () => {
+      const groups = running().groups()
+      const loads = Array.from(
+        { length: hosts },
+        (_, n) => groups.filter(({ peer }) => peer?.name === `host-${n}`).length,
+      )
+      const margin = Math.max(4, (0.2 * groups.length) / hosts)
+      return (
+        groups.every(({ status }) => status === 'running') &&
+        Math.max(...loads) - Math.min(...loads) <= margin
+      )
+    },
     120_000,
   )
 

@@ -1,11 +1,11 @@
-// Moves shards to peers that fit better, a few at a time. This is the head's least urgent work. rebalance.ts chooses
+// Moves shards to the head and to less busy peers, a few at a time. This is the head's least urgent work. rebalance.ts chooses
 // the shards; this file decides when they move.
 //
 // - [recover-before-balancing] Nothing moves while a lost boot has to be recovered: its shards come first, and their
 //   new owners change the balance.
 // - [copies-before-load] Nothing moves to even out the load while a new replica fetches cold segments. It would get most of
 //   the shards, read their actors from other peers, and inventory each segment at once, all at the cost of the missing copies.
-// - [moves-are-suggestions] No caller waits for the sake of a better fit. The head only suggests a move, and the host
+// - [moves-are-suggestions] No caller waits for the sake of an even load. The head only suggests a move, and the host
 //   carries it out when no long call is running in the shard. Only shards that must follow the head are moved at once.
 
 import { type ActorKey, type BootId, type PeerId, peerOfBoot } from '../ids.ts'
@@ -68,8 +68,7 @@ export class Balancer {
       shards,
       steady: this.#steady(state),
       most,
-      pinnedOnly: rebalanceMoves === 0,
-      ignoresLoad: rollOut.isUnderWay || this.#isCopying(state), // [balancer-rests-in-roll-out]
+      pinnedOnly: rebalanceMoves === 0 || rollOut.isUnderWay || this.#isCopying(state), // [balancer-rests-in-roll-out]
     })
     return moves.map(({ shard, to }) => {
       const { epoch, options } = state.shards.get(shard)!

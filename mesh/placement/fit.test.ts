@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { actorKey, bootId, peerId, peerOfBoot } from '../ids.ts'
+import { actorKey, bootId, type PeerId, peerId, peerOfBoot } from '../ids.ts'
 import { withClasses } from '../test-support/classes.ts'
 import { rendezvousScore } from './hash.ts'
 import { Occupancy } from './occupancy.ts'
@@ -10,9 +10,7 @@ import {
   anyShards,
   assignOwners,
   candidatesOf,
-  crowd,
   loadOf,
-  missed,
   type Owners,
   objection,
   type Peer,
@@ -28,18 +26,16 @@ function dumbly(shards: readonly HostedShard[], peers: readonly Peer[]): Owners 
   const owners: Owners = new Map()
   for (const shard of shards) {
     const able = peers.filter((peer) => objection(shard, peer, peers, owners) === '')
-    const wishes = (peer: Peer) => [missed(shard, peer), crowd(shard, peer, peers, owners)]
-    const tied = able.filter((peer) => !able.some((other) => compare(wishes(other), wishes(peer)) < 0))
-    const mean = tied.reduce((sum, peer) => sum + loadOf(peer, owners), 0) / tied.length
+    const mean = able.reduce((sum, peer) => sum + loadOf(peer, owners), 0) / able.length
     const version = (peer: Peer) => peer.capabilities?.[shard.type]?.version ?? 0
     const isSpared = (peer: Peer): boolean =>
-      version(peer) === Math.min(...tied.map(version)) && loadOf(peer, owners) <= 1.5 * mean + 4
+      version(peer) === Math.min(...able.map(version)) && loadOf(peer, owners) <= 1.5 * mean + 4
     const rank = (peer: Peer) => [
       isSpared(peer) ? 0 : 1,
       loadOf(peer, owners),
       -rendezvousScore(shard.key, peer.boot),
     ]
-    const [best] = tied.sort((a, b) => compare(rank(a), rank(b)))
+    const [best] = able.sort((a, b) => compare(rank(a), rank(b)))
     if (best) owners.set(shard.key, { shard, owner: best.boot })
   }
   return owners
@@ -135,18 +131,6 @@ test.each<[string, HostedShard, HostCandidate[], string]>([
     'needs a peer with zone=b, disk=ssd, and none has all of them',
   ],
   [
-    'it keeps apart',
-    one('Trainer', { apartFrom: ['Index'] }),
-    [host('atlas', {}, [one('Index')])],
-    'must not share a peer with Index, which is on atlas',
-  ],
-  [
-    'it is kept apart from',
-    one('Index'),
-    [host('atlas', {}, [one('Trainer', { apartFrom: ['Index'] })])],
-    'actors on atlas must not share a peer with Index',
-  ],
-  [
     'the head is none for it',
     one('Trainer', { owner: 'head' }),
     [host('atlas'), host('borea', { head: true, types: [] })],
@@ -169,28 +153,9 @@ test('three times 0.1 is 0.3, and a name of Object is a name like any other', ()
   expect(whyNoOwner(odd, [host('a')], String)).toContain('needs constructor=1: a offers none')
 })
 
-test('[owner-preference-order] noSpread: what is spread lives where fewest of its kind do, however busy it is there', () => {
-  const spread = (name: string): HostedShard => ({
-    ...one('Trainer', { spread: 'zone' }),
-    key: actorKey('Trainer', name),
-  })
-  const peers = [
-    host('a', { labels: { zone: 'north' } }, [spread('1')]),
-    host('b', { labels: { zone: 'north' } }),
-    host('c', { labels: { zone: 'south' } }, [one('Index'), one('Index'), one('Index')]),
-  ]
-  const shard = spread('2')
-  expect(peerOfBoot(assignOwners([shard], peers).get(shard.key)!)).toBe('c')
-})
-
-test('a wish comes before the holder of the journal, and the holder before the least busy', () => {
-  const peers = [
-    host('a', { labels: { disk: 'ssd' } }, [one('Index')]),
-    host('b', {}, [one('Index')]),
-    host('c'),
-  ]
-  const prefer = [peerId('b')]
-  const at = (shard: HostedShard) => peerOfBoot(assignOwners([{ ...shard, prefer }], peers).get(shard.key)!)
-  expect(at(one('Trainer'))).toBe('b')
-  expect(at(one('Trainer', { preferLabels: { disk: 'ssd' } }))).toBe('a')
+test('the holder of the journal comes before the least busy', () => {
+  const peers = [host('a', {}, [one('Index')]), host('b')]
+  const shard = one('Trainer')
+  const at = (...prefer: PeerId[]) => peerOfBoot(assignOwners([{ ...shard, prefer }], peers).get(shard.key)!)
+  expect([at(), at(peerId('a'))]).toEqual(['b', 'a'])
 })

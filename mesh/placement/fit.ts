@@ -2,8 +2,8 @@
 // candidate.
 //
 // - [owner-meets-constraints] An owner has everything that its shards need: a version of their type that can read their
-//   states, their labels, their key, and enough resources. No shard there must stay apart from them. If a shard is
-//   pinned to the head, its owner is the head. why.ts says what a shard is waiting for.
+//   states, their labels, their key, and enough resources. If a shard is pinned to the head, its owner is the head.
+//   why.ts says what a shard is waiting for.
 
 import { type Capabilities, versionAt } from '../capabilities.ts'
 import type { ActorKey, BootId, PeerId } from '../ids.ts'
@@ -27,7 +27,7 @@ export interface HostCandidate extends KeyIds {
   readonly resources?: Resources
   /** The peer is the head. */
   readonly head: boolean
-  /** The resources and neighbours that are there already. */
+  /** The shards that are there already. */
   readonly occupancy: Occupancy
 }
 
@@ -55,35 +55,10 @@ export const suits = (
   hasLabels(candidate.labels, labels) &&
   (placement?.owner !== 'head' || candidate.head)
 
-/**
- * The rest of [owner-meets-constraints]: there are enough resources left, and no shard there must stay apart from this
- * one.
- */
-export function hasRoom(
-  { type, placement, isVacant }: Occupant,
-  offered: Resources | undefined,
-  there: Occupancy,
-): boolean {
-  if (isVacant) return true
-  if (there.shuns(type) || placement?.apartFrom?.some((other) => there.hosts(other))) return false
+/** The rest of [owner-meets-constraints]: there are enough resources left. */
+export function hasRoom({ placement }: Occupant, offered: Resources | undefined, there: Occupancy): boolean {
   if (placement?.resources === undefined) return true
   return Object.entries(placement.resources).every(
     ([name, amount]) => there.used(name) + thousandths(amount) <= thousandths(amountOf(offered, name)),
   )
-}
-
-/** Number of preferred labels that the peer does not have. */
-export function unmet({ placement }: Occupant, { labels }: HostCandidate): number {
-  const { preferLabels = {}, spread } = placement ?? {}
-  const missed = Object.keys(preferLabels).filter((label) => labels[label] !== preferLabels[label])
-  // A peer without the label belongs to none of the values over which the shards are spread.
-  const isNowhere = spread !== undefined && spread !== 'peer' && !Object.hasOwn(labels, spread)
-  return missed.length + Number(isNowhere)
-}
-
-/** The peer's value of the label over which the type is spread; undefined if it has none, or the type is not spread. */
-export function spreadValue({ placement }: Occupant, { peer, labels }: HostCandidate): string | undefined {
-  const spread = placement?.spread
-  if (spread === undefined || spread === 'peer') return spread && peer
-  return Object.hasOwn(labels, spread) ? labels[spread] : undefined
 }

@@ -1,16 +1,14 @@
 // Chooses the boot that runs a shard. Pure and deterministic, like replicas.ts. [owner-meets-constraints] says what an
 // owner must have.
 //
-// - [owner-preference-order] Among the possible owners, these decide, in this order: most of the preferred labels,
-//   fewest shards of the same kind if the type is spread, the oldest class that can read the state, a steady link, a
-//   peer with the shard's journal, the least busy peer, and the hash. rebalance.ts relies on the first two. The oldest
-//   class comes first because a migrated state cannot go back. So while only few peers are upgraded, few states are
-//   migrated, and the upgrade can be undone. Before all of that, a peer with a wrong clock gets only what no other can
-//   run.
+// - [owner-preference-order] Among the possible owners, these decide, in this order: the oldest class that can read the
+//   state, a steady link, a peer with the shard's journal, the least busy peer, and the hash. The oldest class comes
+//   first because a migrated state cannot go back. So while only few peers are upgraded, few states are migrated, and
+//   the upgrade can be undone. Before all of that, a peer with a wrong clock gets only what no other can run.
 
 import { versionAt } from '../capabilities.ts'
 import type { ActorKey, BootId, PeerId } from '../ids.ts'
-import { type HostCandidate, type HostedShard, hasRoom, isOpen, spreadValue, suits, unmet } from './fit.ts'
+import { type HostCandidate, type HostedShard, hasRoom, isOpen, suits } from './fit.ts'
 import { rendezvousScore } from './hash.ts'
 import type { Occupancy, Occupant } from './occupancy.ts'
 
@@ -119,14 +117,6 @@ export class Places {
     return place !== undefined && suits(place.candidate, shard) && this.#hasRoom(place, shard)
   }
 
-  /** The number of shards of the same type on peers with this value of the spread label. */
-  alike(shard: Occupant, value: string | undefined): number {
-    let alike = 0
-    for (const { candidate, occupancy } of this.#places)
-      if (candidate.live && spreadValue(shard, candidate) === value) alike += occupancy.alike(shard)
-    return alike
-  }
-
   /**
    * The best owner for a shard [owner-preference-order], [owner-meets-constraints]. The shard must not be counted at
    * any place that `may` be chosen.
@@ -136,14 +126,9 @@ export class Places {
     prefer: readonly PeerId[] = [],
     may: (place: Place) => boolean = () => true,
   ): Place | undefined {
-    let able = this.#suitableFor(shard).filter((place) => may(place) && this.#hasRoom(place, shard))
-    able = smallest(able, ({ candidate }) => (candidate.hasWrongClock ? 1 : 0)).slice()
-    const { placement } = shard
-    if (placement?.preferLabels || placement?.spread)
-      able = smallest(able, ({ candidate }) => unmet(shard, candidate)).slice()
-    if (placement?.spread)
-      able = smallest(able, ({ candidate }) => this.alike(shard, spreadValue(shard, candidate))).slice()
-    const steady = smallest(withOldestClass(shard.type, able), ({ candidate }) => (candidate.shaky ? 1 : 0))
+    const able = this.#suitableFor(shard).filter((place) => may(place) && this.#hasRoom(place, shard))
+    const onTime = smallest(able, ({ candidate }) => (candidate.hasWrongClock ? 1 : 0))
+    const steady = smallest(withOldestClass(shard.type, onTime), ({ candidate }) => (candidate.shaky ? 1 : 0))
     return nearest(shard.key, steady, new Set(prefer))
   }
 

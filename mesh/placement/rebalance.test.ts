@@ -8,9 +8,7 @@ import {
   anyShards,
   assignOwners,
   candidatesOf,
-  crowd,
   loadOf,
-  missed,
   type Owners,
   objection,
   type Peer,
@@ -61,13 +59,9 @@ class Town {
   /** [moves-converge], counted out. */
   potential(): number[] {
     const all = [...this.owners.values()]
-    const peerOf = (owner: string): Peer => this.peers.find(({ boot }) => boot === owner)!
     const head = this.peers.find(({ live }) => live)
     return [
       all.filter(({ shard, owner }) => shard.placement?.owner === 'head' && owner !== head?.boot).length,
-      all.reduce((sum, { shard, owner }) => sum + missed(shard, peerOf(owner)), 0),
-      // A shard and each of its kind at its value: with a of them, a (a - 1), which shrinks as a² does.
-      all.reduce((sum, { shard, owner }) => sum + crowd(shard, peerOf(owner), this.peers, this.owners), 0),
       this.peers.reduce((sum, peer) => sum + loadOf(peer, this.owners) ** 2, 0),
     ]
   }
@@ -180,26 +174,6 @@ test('four more shards are no reason to move any, five are', () => {
   expect(balance(fuller)).toBe(1)
 })
 
-test('a preferred label and an even spread are had as soon as there is a peer for them', () => {
-  const wishes = new Town(counters(3, { preferLabels: { disk: 'ssd' } }))
-  wishes.join(plain('a'))
-  wishes.join(plain('b', { labels: { disk: 'ssd' } }))
-  expect([balance(wishes), loads(wishes)]).toEqual([3, [0, 3]])
-  const spread = new Town(counters(6, { spread: 'zone' }))
-  spread.join(plain('a', { labels: { zone: 'north' } }))
-  spread.join(plain('b', { labels: { zone: 'north' } }))
-  spread.join(plain('c', { labels: { zone: 'south' } }))
-  balance(spread)
-  expect(loads(spread)[2]).toBe(3)
-})
-
-test('[moves-converge] loadBeforeWishes: a preferred label is worth more than an even load', () => {
-  const town = new Town(counters(20, { preferLabels: { disk: 'ssd' } }))
-  town.join(plain('a', { labels: { disk: 'ssd' } }))
-  town.join(plain('b'))
-  expect([town.propose(5), loads(town)]).toEqual([[], [20, 0]])
-})
-
 test('what is pinned follows the head, also where nothing else moves, and stays where the head has no room', () => {
   const town = new Town([...counters(1, { owner: 'head', resources: { slots: 1 } })])
   town.join(plain('b', { resources: { slots: 1 } }))
@@ -214,9 +188,9 @@ test('what is pinned follows the head, also where nothing else moves, and stays 
 })
 
 test('[moves-keep-constraints] two moves do not count on the same room', () => {
-  const town = new Town(counters(2, { preferLabels: { disk: 'ssd' }, resources: { slots: 1 } }))
-  town.join(plain('a', { resources: { slots: 2 } }))
-  town.join(plain('b', { labels: { disk: 'ssd' }, resources: { slots: 1 } }))
+  const town = new Town(counters(20, { resources: { slots: 1 } }))
+  town.join(plain('a', { resources: { slots: 20 } }))
+  town.join(plain('b', { resources: { slots: 1 } }))
   expect(town.propose(2)).toHaveLength(1)
 })
 

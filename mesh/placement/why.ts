@@ -59,7 +59,7 @@ function missingLabels({ labels }: HostedShard, able: readonly HostCandidate[]):
 }
 
 function shortages(
-  { type, placement }: HostedShard,
+  { placement }: HostedShard,
   able: readonly HostCandidate[],
   nameOf: (peer: PeerId) => string,
 ): string[] {
@@ -77,11 +77,5 @@ function shortages(
     const short = [...used, ...none]
     if (short.length > 0) reasons.push(`needs ${resource}=${needed}: ${list(short)}`)
   }
-  for (const other of placement?.apartFrom ?? []) {
-    const there = able.filter(({ occupancy }) => occupancy.hosts(other)).map(({ peer }) => nameOf(peer))
-    if (there.length > 0) reasons.push(`must not share a peer with ${other}, which is on ${list(there)}`)
-  }
-  const shunned = able.filter(({ occupancy }) => occupancy.shuns(type)).map(({ peer }) => nameOf(peer))
-  if (shunned.length > 0) reasons.push(`actors on ${list(shunned)} must not share a peer with ${type}`)
   return reasons
 }

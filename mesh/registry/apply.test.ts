@@ -391,13 +391,6 @@ describe('[registry-checks-placement] an owner has room', () => {
     expect(owners(table)[1]).toBe(table.boot('a'))
   })
 
-  test('beside nobody it keeps apart from, nor who keeps apart from it', () => {
-    const table = town({ apartFrom: ['Second'] }, {})
-    table.create('a', first)
-    table.create('a', second)
-    expect(owners(table)).toEqual([table.boot('a'), null])
-  })
-
   test('at the end of a move, too, where its own place at its owner counts no more', () => {
     const table = town({ resources: { slots: 1 } })
     table.open('a', 'J')

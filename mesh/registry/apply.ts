@@ -9,9 +9,8 @@
 // - [retire-only-unneeded] A journal is retired only if no shard may need it as a segment.
 // - [command-applies-once] A command's number is applied once per boot. Below the low-water mark it is refused, and so
 //   is every command of a dead boot.
-// - [registry-checks-placement] A boot offers the resources that all shards hosted there need together. No two of them
-//   must stay apart, and the boot has their key. This is checked here, whatever the
-//   head planned, because here everything before is applied.
+// - [registry-checks-placement] A boot offers the resources that all shards hosted there need together, and has their
+//   key. This is checked here, whatever the head planned, because here everything before is applied.
 // - [one-mesh-key] A mesh has one key or none: at first that of the first peer with a key that joins while there is no
 //   shard. After that, no peer with only other keys is admitted, and no shard is created without the key. keys.ts
 //   changes it.

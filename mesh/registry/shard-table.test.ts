@@ -10,15 +10,14 @@ const entry = fc
     name: fc.integer({ min: 0, max: 5 }),
     owner: fc.option(fc.constantFrom(...boots)),
     slots: fc.constantFrom(0.1, 0.2, 1),
-    apart: fc.boolean(),
   })
   .map(
-    ({ name, owner, slots, apart }): ShardEntry => ({
+    ({ name, owner, slots }): ShardEntry => ({
       key: actorKey('Counter', `${name}`),
       options: {
         class: { replicas: 3 },
         labels: {},
-        placement: { resources: { slots }, ...(apart && { apartFrom: ['Clock'] }) },
+        placement: { resources: { slots } },
       },
       epoch: 1,
       owner,
@@ -35,7 +34,6 @@ function counted(entries: readonly ShardEntry[], boot: BootId) {
   return {
     load: there.length,
     slots: Math.round(slots * 1000),
-    shuns: there.some(({ options }) => options.placement?.apartFrom !== undefined),
   }
 }
 
@@ -52,9 +50,7 @@ test('after any changes the sums are those of the entries, and of a copy made of
         for (const each of [table, new ShardTable(1, entries)])
           for (const boot of boots) {
             const there = each.at(boot)
-            expect({ load: there.load, slots: there.used('slots'), shuns: there.shuns('Clock') }).toEqual(
-              counted(entries, boot),
-            )
+            expect({ load: there.load, slots: there.used('slots') }).toEqual(counted(entries, boot))
           }
         expect(new Set(table.unusual())).toEqual(new Set(entries.filter(({ owner }) => owner === null)))
         table.clear()

@@ -12,7 +12,7 @@ import type { AlikeActors, Segment, ShardEntry, Shards } from './types.ts'
 export function occupantOf({ key, options: { placement }, vacancy }: ShardEntry): Occupant {
   const type = typeOfActor(key)
   // [vacant-shard-holds-nothing]
-  return vacancy ? { type, isVacant: true } : { type, ...(placement && { placement }) }
+  return vacancy ? { type } : { type, ...(placement && { placement }) }
 }
 
 export const shardNumberOf = (actor: ActorKey, shards: number): number => hash53(actor) % shards

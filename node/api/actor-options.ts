@@ -57,17 +57,11 @@ export interface ActorOptions {
   readonly durability?: 'synced'
   /** Only peers with all these labels run the actor. */
   readonly labels?: Readonly<Record<string, string>>
-  /** Prefers peers with more of these labels, but also runs on others. */
-  readonly preferLabels?: Readonly<Record<string, string>>
   /**
    * The share of its peer's `resources` that the actor needs, such as `{ gpu: 1 }`. It runs only on a peer that has so
    * much left, and waits if there is none.
    */
   readonly resources?: Readonly<Record<string, number>>
-  /** Spreads the type's actors evenly: over the values of a label (`'zone'`), or over the peers (`'peer'`). */
-  readonly spread?: string
-  /** Types whose actors never share a peer with this one, in both directions. Can name the type itself. */
-  readonly apartFrom?: readonly string[]
   /** `'head'`: lives on the peer that leads the mesh, and follows when that changes. Default: anywhere. */
   readonly owner?: 'head'
   /**

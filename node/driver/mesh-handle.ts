@@ -142,7 +142,7 @@ export interface MeshHandle extends Stoppable {
   queued(to: PeerId): number
   onService(service: Service, listener: ServiceListener, packing?: Packing): void
   onRegistry(listener: (state: RegistryState) => void): void
-  /** Asked before an actor of this host is moved only because it fits better elsewhere. By default, every actor may move. */
+  /** Asked before an actor of this host is moved only to even out the load. By default, every actor may move. */
   onSuggestedMove(mayMove: (actor: ActorKey) => boolean): void
   /** Unanswered frames to that peer may be lost. `forwarding` is reported again and again. */
   onWay(listener: (peer: PeerId, way: Way) => void): void

@@ -67,9 +67,6 @@ export const journalClass = object<JournalClass>({
 })
 const placement = object<Placement>({
   resources,
-  preferLabels: optional(labels),
-  spread: optional(name),
-  apartFrom: optional(types),
   owner: optional(oneOf('head')),
 })
 export const classOptions = object<ClassOptions>({

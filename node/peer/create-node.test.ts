@@ -455,16 +455,16 @@ test('an actor that fits nowhere waits and says for what, and status shows offer
 })
 
 test('a class that does not fit its shards fails a restart, and the advice works', async () => {
-  class Spread extends Counter {
-    static readonly options = { spread: 'peer' } as const
+  class Dedicated extends Counter {
+    static readonly options = { resources: {} } as const
   }
   const first = await start()
-  const changed = { dataDir: first.dataDir, actors: { Counter: Spread } }
+  const changed = { dataDir: first.dataDir, actors: { Counter: Dedicated } }
   await first.actor(Counter, 'x').increment(1)
   await first.close()
   expect((await fails(changed)).message).toContain('mesh actors delete --all Counter')
   const bare = await start({ ...changed, actors: {} })
   await vi.waitFor(() => bare.deleteType('Counter'), 10_000)
   await bare.close()
-  expect(await (await start(changed)).actor(Spread, 'x').increment(1)).toBe(1)
+  expect(await (await start(changed)).actor(Dedicated, 'x').increment(1)).toBe(1)
 })

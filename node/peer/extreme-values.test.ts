@@ -15,14 +15,14 @@ class Counter extends Actor {
 }
 
 /** Each of them has an entry in the registry. */
-class Spread extends Counter {
-  static readonly options = { spread: 'peer' }
+class Dedicated extends Counter {
+  static readonly options = { resources: {} }
 }
 
 async function start(options: Partial<NodeOptions> = {}) {
   const dataDir = mkdtempSync(join(tmpdir(), 'extreme-'))
   onTestFinished(() => rmSync(dataDir, { recursive: true }))
-  const node = await createNode({ dataDir, actors: { Counter, Spread }, keep: true, ...options })
+  const node = await createNode({ dataDir, actors: { Counter, Dedicated }, keep: true, ...options })
   onTestFinished(() => node.close())
   return node
 }
@@ -38,7 +38,7 @@ test('the longest name works on every peer, and large first arguments stop none'
   const first = await start()
   const name = 'n'.repeat(512)
   for (const node of [first, await start({ invite: await first.invite() })]) {
-    await node.createActor(Spread, node.peerId, { init: [new Uint8Array(15e6)] })
+    await node.createActor(Dedicated, node.peerId, { init: [new Uint8Array(15e6)] })
     expect(await node.actor(Counter, name).add()).toBe(1)
     await node.deleteActor('Counter', name)
   }

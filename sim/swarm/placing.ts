@@ -7,14 +7,11 @@ import { Ledger, LOOSELY, OwnLedger, OwnWideLedger, WideLedger } from '../ledger
 import type { Lives } from '../lives.ts'
 import { SIM_ISOLATION } from '../sim-thread.ts'
 
-/** Drawn once per seed. */
-export interface Placing {
-  readonly slots: boolean
-  readonly spread: 'zone' | 'peer' | undefined
-  readonly prefer: boolean
-  readonly apart: boolean
-  readonly head: boolean
-}
+/**
+ * Drawn once per seed. The peers have zones in each case. With `dedicated`, each ledger has its own shard. With `slots`, it
+ * also needs a scarce resource. With `head`, it lives on the head.
+ */
+export type Placing = 'zones' | 'dedicated' | 'slots' | 'head'
 
 /** Number of peers that are always there. */
 const STAYING = 3
@@ -23,36 +20,20 @@ interface Work {
   readonly placing: Placing | undefined
   /** Number of actors of all types together. */
   readonly actors: number
-  readonly types: number
 }
 
-export function drawPlacing(random: () => number): Placing {
-  const spread = random()
-  return {
-    slots: random() < 0.6,
-    spread: spread < 0.3 ? 'zone' : spread < 0.5 ? 'peer' : undefined,
-    prefer: random() < 0.3,
-    apart: random() < 0.3,
-    head: random() < 0.15,
-  }
-}
-
-export function asks({ placing, actors, types }: Work): Placement | undefined {
-  if (!placing) return undefined
-  if (placing.head) return { owner: 'head' }
-  return {
-    ...(placing.slots && { resources: { slots: 0.1 } }),
-    ...(placing.spread && { spread: placing.spread }),
-    ...(placing.prefer && { preferLabels: { disk: 'ssd' } }),
-    ...(placing.apart && types === 1 && actors <= STAYING && { apartFrom: ['Ledger', 'WideLedger'] }),
-  }
+const ASKS: Readonly<Record<Placing, Placement>> = {
+  zones: {},
+  dedicated: { resources: {} },
+  slots: { resources: { slots: 0.1 } },
+  head: { owner: 'head' },
 }
 
 /** The offers of a peer, by the number in its name. */
 export function offers({ placing, actors }: Work, number: number) {
   if (!placing) return {}
   return {
-    labels: { zone: 'abc'[number % 3]!, disk: number % 2 === 0 ? 'ssd' : 'hdd' },
+    labels: { zone: 'abc'[number % 3]! },
     resources: { slots: Math.ceil(actors / STAYING) / 10 },
   }
 }
@@ -68,11 +49,11 @@ interface Ways {
 
 /** The classes for a seed, under their usual names. */
 export function ledgersOf(
-  work: Work,
+  placing: Placing | undefined,
   { loose, own, isolated }: Ways,
   lives: Lives,
 ): readonly (typeof Ledger)[] {
-  const options = { ...asks(work), ...(isolated && { isolation: SIM_ISOLATION }) }
+  const options = { ...(placing && ASKS[placing]), ...(isolated && { isolation: SIM_ISOLATION }) }
   return [
     ledgerOf(
       'Ledger',

@@ -5,7 +5,7 @@ import type { MeshSettings } from '../../mesh/settings.ts'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
 import type { RuntimeLimits } from '../../node/limits/runtime-limits.ts'
 import { seededRandom } from '../../testnet/random.ts'
-import { drawPlacing, type Placing } from './placing.ts'
+import type { Placing } from './placing.ts'
 
 /** The kinds of fault. faults.ts has their effects. */
 export const FAULT_KINDS = [
@@ -175,7 +175,9 @@ export function halfBrokenProfileOf(seed: number): Profile {
 
 function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
   const ledgers = pick<Profile['ledgers']>(['plain', 'plain', 'wide', 'both'])
-  const placing = chance(0.4) ? drawPlacing(random) : undefined
+  const placing = chance(0.4)
+    ? pick<Placing>(['zones', 'dedicated', 'slots', 'slots', 'slots', 'head'])
+    : undefined
   const encrypted = !placing && chance(0.15)
   const isolated = chance(0.15)
   const faults = drawFaults(random)

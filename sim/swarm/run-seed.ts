@@ -85,8 +85,7 @@ async function play(world: World): Promise<void> {
 async function serveWithoutOne(world: World): Promise<void> {
   const { mesh, work, history, profile } = world
   const missing = world.pick(world.members.filter((id) => world.mayLose(id)))
-  const needsAll = profile.placing?.slots || profile.placing?.apart
-  if (!missing || needsAll) return
+  if (!missing || profile.placing === 'slots') return
   let tokens = 0
   const write = async (peer: SimPeer, { type, name, key }: Named): Promise<void> => {
     const [token, start] = [`${peer.id}#without-${tokens++}`, world.now]

@@ -61,7 +61,7 @@ export class Workload {
   start(mesh: SimMesh, peer: SimPeer, others: readonly ActorClass[], cipher?: Cipher): Runtime {
     const { driver, store, clock } = peer
     const { idleMs, isSliced } = this.#profile
-    const types = [...ledgersOf(this.demand, this.#profile, this.history.lives), ...others]
+    const types = [...ledgersOf(this.#profile.placing, this.#profile, this.history.lives), ...others]
     const threads = new SimThreads(types, clock, this.#random)
     threads.onInterrupt = (args) => this.history.lostThread(args)
     this.threads.set(peer.id, threads)
@@ -116,8 +116,7 @@ export class Workload {
 
   /** The parameters that decide how much room the actors need. */
   get demand() {
-    const { placing, ledgers } = this.#profile
-    return { placing, actors: this.actors.length, types: TYPES[ledgers].length }
+    return { placing: this.#profile.placing, actors: this.actors.length }
   }
 
   /** Number of unanswered calls from running peers. */

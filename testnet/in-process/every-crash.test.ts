@@ -129,10 +129,10 @@ test('actors are on different peers, and then on one, unless they have rules for
     )
     return counts
   }
-  class Loner extends Account {
-    static readonly options = { apartFrom: ['Account'] }
+  class Dedicated extends Account {
+    static readonly options = { resources: {} }
   }
-  expect([await hostCounts(Account), await hostCounts(Loner)]).toEqual([[3, 1], [3]])
+  expect([await hostCounts(Account), await hostCounts(Dedicated)]).toEqual([[3, 1], [3]])
 })
 
 test.each([

@@ -356,13 +356,13 @@ describe('the change feed', () => {
     expect(await names(mesh.peer(away).index('Ticket', 'mine'))).toEqual(['t2', 't1'])
   })
 
-  class Spread extends Plain {
-    static override readonly options: ActorOptions = { spread: 'peer' }
+  class Dedicated extends Plain {
+    static override readonly options: ActorOptions = { resources: {} }
   }
 
   test.each([
     ['share shards', Plain],
-    ['have shards of their own', Spread],
+    ['have shards of their own', Dedicated],
   ])('[cursor-expires]: never if it has missed no deletion of actors that %s', async (_, Ticket) => {
     const { mesh, node, set } = await stage(4, { Ticket })
     const forgotten = () =>

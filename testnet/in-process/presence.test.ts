@@ -140,7 +140,7 @@ test('what cannot be present is refused, and leaves the last value', async () =>
 
 test('a watch creates no actor with a dedicated shard either', async () => {
   class Hall extends Room {
-    static override readonly options = { ...Room.options, spread: 'peer' }
+    static override readonly options = { ...Room.options, resources: {} }
   }
   const mesh = await createTestMesh({ actors: { Hall }, peers: 3 })
   onTestFinished(() => mesh.close())

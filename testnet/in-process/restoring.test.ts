@@ -121,7 +121,7 @@ test.each([
   [
     'dedicated',
     class extends Account {
-      static override readonly options = { idleMs: 1000, spread: 'zone' }
+      static override readonly options = { idleMs: 1000, resources: {} }
     },
   ],
 ])('an actor that was stopped, or deleted and made again, gets its alarm back: %s', async (_, type) => {

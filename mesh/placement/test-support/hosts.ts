@@ -27,7 +27,7 @@ const headOf = (peers: readonly Peer[]): Peer | undefined => peers.find(({ live 
 
 /** Why the shard must not live there beside the others; empty where it may. */
 export function objection(shard: HostedShard, peer: Peer, peers: readonly Peer[], owners: Owners): string {
-  const { resources = {}, apartFrom = [], owner } = shard.placement ?? {}
+  const { resources = {}, owner } = shard.placement ?? {}
   if (!peer.live || peer.leaving || !peer.canHost) return 'not there'
   if (!peer.types.includes(shard.type)) return 'type'
   if ((peer.capabilities?.[shard.type]?.version ?? 0) < (shard.version ?? 0)) return 'version'
@@ -41,34 +41,7 @@ export function objection(shard: HostedShard, peer: Peer, peers: readonly Peer[]
     const used = there.reduce((sum, { shard: other }) => sum + (other.placement?.resources?.[name] ?? 0), 0)
     if (used + amount > (peer.resources?.[name] ?? 0) + 1e-9) return 'resources'
   }
-  for (const { shard: other } of there)
-    if (apartFrom.includes(other.type) || other.placement?.apartFrom?.includes(shard.type)) return 'apart'
   return ''
-}
-
-/** Preferred labels that it does not get there, and the label that it is spread over. */
-export function missed({ placement }: HostedShard, { labels }: Peer): number {
-  const { preferLabels = {}, spread } = placement ?? {}
-  let count = spread !== undefined && spread !== 'peer' && labels[spread] === undefined ? 1 : 0
-  for (const [label, value] of Object.entries(preferLabels)) if (labels[label] !== value) count += 1
-  return count
-}
-
-/** How many other shards of the type share that peer's value of the spread label. */
-export function crowd(shard: HostedShard, peer: Peer, peers: readonly Peer[], owners: Owners): number {
-  const spread = shard.placement?.spread
-  if (spread === undefined) return 0
-  const value = (of: Peer): string | undefined => (spread === 'peer' ? of.peer : of.labels[spread])
-  return [...owners.values()].filter(({ shard: other, owner }) => {
-    const host = peers.find(({ boot }) => boot === owner)
-    return (
-      host?.live === true &&
-      other.key !== shard.key &&
-      other.type === shard.type &&
-      other.placement?.spread === spread &&
-      value(host) === value(peer)
-    )
-  }).length
 }
 
 export const loadOf = ({ boot }: Peer, owners: Owners): number =>
@@ -111,11 +84,8 @@ const anyShard = (name: string): fc.Arbitrary<HostedShard> =>
   fc
     .record({
       type: fc.constantFrom(...types),
-      labels: fc.constantFrom({}, {}, {}, { disk: 'ssd' }),
+      labels: fc.constantFrom({}, {}, {}, { disk: 'ssd' }, { zone: 'north', disk: 'ssd' }),
       resources: maybe(fc.constantFrom({ slots: 0.1 }, { slots: 1 }, { slots: 0.25 })),
-      preferLabels: maybe(fc.constantFrom({ zone: 'north' }, { zone: 'north', disk: 'ssd' })),
-      spread: maybe(fc.constantFrom('zone', 'peer')),
-      apartFrom: fc.option(fc.constantFrom(['Cache'], ['Clock', 'Cache']), { nil: undefined, freq: 6 }),
       owner: fc.option(fc.constant('head' as const), { nil: undefined, freq: 6 }),
       keyId: fc.option(fc.constant('k1'), { nil: undefined, freq: 8 }),
       version: fc.constantFrom(0, 0, 1),

@@ -24,7 +24,7 @@ class Import extends Actor<{ rows: number[] }> {
 
 class Dedicated extends Import {
   static readonly actorName = 'Import'
-  static override readonly options: ActorOptions = { ...Import.options, spread: 'peer' }
+  static override readonly options: ActorOptions = { ...Import.options, resources: {} }
 }
 
 /** A hashed shard is drained before its actors stop. The actor of a dedicated shard stops at once, and drains itself. */

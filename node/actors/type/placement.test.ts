@@ -15,9 +15,6 @@ function described(options: ActorOptions) {
 test('the placement options of a type go into the registry unchanged, and a type without any adds nothing', () => {
   const placement = {
     resources: { gpu: 1, slots: 0.125 },
-    preferLabels: { disk: 'ssd' },
-    spread: 'zone',
-    apartFrom: ['Index'],
     owner: 'head',
   } as const
   expect(described({ ...placement, labels: { zone: 'b' } })).toMatchObject({
@@ -35,16 +32,10 @@ test.each<[keyof ActorOptions, unknown]>([
   ['resources', ['gpu']],
   ['resources', 1],
   ['resources', { gpu: 1e13 }],
-  ['preferLabels', { disk: 1 }],
-  ['preferLabels', { disk: '\ud83d' }],
-  ['preferLabels', JSON.parse('{"__proto__":"ssd"}')],
+  ['labels', { disk: '\ud83d' }],
+  ['labels', JSON.parse('{"__proto__":"ssd"}')],
   ['labels', { disk: 1 }],
   ['resources', { '\ude00': 1 }],
-  ['preferLabels', null],
-  ['spread', ''],
-  ['spread', ['zone']],
-  ['apartFrom', 'Index'],
-  ['apartFrom', ['a/b']],
   ['owner', 'atlas'],
 ])('%s: %j is refused, with the class and the option', (option, value) => {
   const options = { [option]: value } as ActorOptions

@@ -6,22 +6,12 @@ import type { ActorOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 
 /** In the form for the registry; undefined if the type has no such option. Throws BadInputError with class and option. */
-export function placementOf(type: string, input: ActorOptions): Placement | undefined {
-  const wrong = (option: string, value: unknown, expected: string): BadInputError =>
-    new BadInputError(`${type}.options.${option} is ${JSON.stringify(value)}: ${expected}`)
-  const { resources, preferLabels, spread, apartFrom, owner } = input
+export function placementOf(type: string, { resources, owner }: ActorOptions): Placement | undefined {
   if (resources !== undefined) checkResources(resources, `${type}.options.resources`)
-  if (preferLabels !== undefined) checkLabels(preferLabels, `${type}.options.preferLabels`)
-  if (spread !== undefined && (typeof spread !== 'string' || spread === ''))
-    throw wrong('spread', spread, "the name of a label, such as 'zone', or 'peer'")
-  if (apartFrom !== undefined && !(Array.isArray(apartFrom) && apartFrom.every(isTypeName)))
-    throw wrong('apartFrom', apartFrom, 'a list of names of actor types')
-  if (owner !== undefined && owner !== 'head') throw wrong('owner', owner, "'head', or left out")
+  if (owner !== undefined && owner !== 'head')
+    throw new BadInputError(`${type}.options.owner is ${JSON.stringify(owner)}: 'head', or left out`)
   const placement: Placement = {
     ...(resources !== undefined && { resources }),
-    ...(preferLabels !== undefined && { preferLabels }),
-    ...(spread !== undefined && { spread }),
-    ...(apartFrom !== undefined && { apartFrom }),
     ...(owner !== undefined && { owner }),
   }
   return Object.keys(placement).length === 0 ? undefined : placement
@@ -45,8 +35,6 @@ export function checkLabels(labels: Readonly<Record<string, string>>, what: stri
 
 /** Half of a surrogate pair would become another name on the way to the next peer. */
 const isName = (value: unknown): boolean => typeof value === 'string' && value.isWellFormed()
-
-const isTypeName = (value: unknown): boolean => typeof value === 'string' && /^[^/\s]+$/.test(value)
 
 const isRecordOf = (value: unknown, is: (item: unknown) => boolean): boolean =>
   typeof value === 'object' &&

@@ -150,12 +150,9 @@ export const capabilityOf = ({
   options,
 })
 
-/** Per-actor placement options need a shard per actor. The mesh's own actors get one too, if they are few, so that they spread evenly. */
+/** Resources are reserved per actor, so each needs its own shard. The mesh's own actors get one too, if they are few, so that they spread evenly. */
 const layoutOf = (name: string, { placement = {} }: ClassOptions): TypeEntry['layout'] =>
-  (placement.resources ?? placement.spread ?? placement.apartFrom) !== undefined ||
-  (isReserved(name) && name !== RECEIPTS_TYPE)
-    ? 'dedicated'
-    : 'hashed'
+  placement.resources !== undefined || (isReserved(name) && name !== RECEIPTS_TYPE) ? 'dedicated' : 'hashed'
 
 function createsOf(
   name: string,
@@ -245,10 +242,7 @@ const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
   replicas: true,
   durability: true,
   labels: true,
-  preferLabels: true,
   resources: true,
-  spread: true,
-  apartFrom: true,
   owner: true,
   idleMs: true,
   readOnly: true,

@@ -406,8 +406,8 @@ function ofOwners({ registry, here }: Seen): readonly Finding[] {
         return found(
           'no other peer can run them. Start one with their class, and the labels and key that they need',
         )
-      // Placing one shard is enough, unless the type has resources or anti-affinity.
-      const takesRoom = options.placement?.resources ?? options.placement?.apartFrom
+      // Placing one shard is enough, unless the type has resources.
+      const takesRoom = options.placement?.resources !== undefined
       // A shard takes room once, however many actors it has.
       for (let left = takesRoom ? Math.min(count, lost.occupancy.load) : 1; left > 0; left--) {
         const owner = suitable.find(({ resources, occupancy }) => hasRoom(actor, resources, occupancy))

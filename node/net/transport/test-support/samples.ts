@@ -49,9 +49,6 @@ const shard = 'B shard 99'
 const options = { class: journalClass, labels: {} }
 const placement = {
   resources: { gpu: 1 },
-  preferLabels: { zone: 'a' },
-  spread: 'zone',
-  apartFrom: ['C'],
   owner: 'head',
 }
 const capability = { version: 2, methods: ['m'], creates: ['m'] }
