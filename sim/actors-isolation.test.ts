@@ -16,9 +16,6 @@ class IsolatedLedger extends Ledger {
 class LooseLedger extends IsolatedLedger {
   static override readonly options = { ...IsolatedLedger.options, checkpoint: 'manual' } as const
 }
-class LocalLedger extends LooseLedger {
-  static override readonly options = { ...LooseLedger.options, reads: 'local' } as const
-}
 class FieldsLedger extends OwnLedger {
   static readonly actorName = 'Ledger'
   static override readonly options = { ...OwnLedger.options, isolation: SIM_ISOLATION }
@@ -147,18 +144,6 @@ test('[relaxed-only-to-caller]: checkpoint() in a thread: the saved changes surv
   at.mesh.kill(one)
   await at.recovered(boot)
   expect(await at.tokens(zero, 'a')).toEqual(['first', 'saved', 'by itself'])
-})
-
-test('a local read in a thread sees the durable state, and none of the records after it', async () => {
-  const at = await meshOf(3, { types: [LocalLedger, Other] })
-  const [zero, one] = at.ids as [PeerId, PeerId]
-  await at.place('a', one, 'first')
-  await at.call(zero, 'a', 'addAndSave', 'saved')
-  for (const token of ['x', 'y']) await at.call(zero, 'a', 'add', token)
-  expect(await at.tokens(zero, 'a')).toEqual(['first', 'saved'])
-  await at.call(zero, 'a', 'addAndSave', 'too')
-  await at.call(zero, 'a', 'add', 'z')
-  expect(await at.tokens(zero, 'a')).toEqual(['first', 'saved', 'x', 'y', 'too'])
 })
 
 test('answers under a relaxed policy survive the loss of the thread', async () => {

@@ -29,9 +29,6 @@ class Post extends Actor<Record<string, unknown>> {
 class LikedPost extends Post {
   override state: Record<string, unknown> = { title: '', likes: 0 }
 }
-class LocalPost extends LikedPost {
-  static override readonly options: ActorOptions = { ...OPTIONS, reads: 'local' }
-}
 class IsolatedPost extends LikedPost {
   static override readonly options: ActorOptions = { ...OPTIONS, isolation: { worker: import.meta.url } }
 }
@@ -71,16 +68,17 @@ async function released(type: ActorClass, before: ActorClass = Post) {
   return { at, from, runtime: at.runtimes.get(from)! }
 }
 
-test.each(
-  [LikedPost, LocalPost, IsolatedPost, MigratedPost, OwnPost].map((type) => [type.name, type] as const),
-)('a new field has its initial value after a start and a restore: %s', async (_name, type) => {
-  const { at, from, runtime } = await released(type)
-  const whole = { title: 'old', likes: 0 }
-  expect(await at.call(from, 'a', 'all')).toEqual(whole)
-  const ref = runtime.ref('Ledger', 'a')
-  await at.mesh.await(ref.rewind({ record: 2 }))
-  expect(await at.call(from, 'a', 'all')).toEqual(whole)
-})
+test.each([LikedPost, IsolatedPost, MigratedPost, OwnPost].map((type) => [type.name, type] as const))(
+  'a new field has its initial value after a start and a restore: %s',
+  async (_name, type) => {
+    const { at, from, runtime } = await released(type)
+    const whole = { title: 'old', likes: 0 }
+    expect(await at.call(from, 'a', 'all')).toEqual(whole)
+    const ref = runtime.ref('Ledger', 'a')
+    await at.mesh.await(ref.rewind({ record: 2 }))
+    expect(await at.call(from, 'a', 'all')).toEqual(whole)
+  },
+)
 
 test('[keep-unknown-fields] a worker keeps them, too, and a rewind replaces them', async () => {
   const { at, from, runtime } = await released(IsolatedOlderPost, LikedPost)

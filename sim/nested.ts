@@ -148,7 +148,7 @@ export function* linesOf(state: NestedState): Generator<string> {
   yield show([state.text, state.tree, Object.keys(state), state.steps.length])
 }
 
-export const NESTED_TYPES = ['Nested', 'LocalNested'] as const
+export const NESTED_TYPE = 'Nested'
 
 /** The classes of one process. `pause` resolves after a moment of its time. */
 export function nestedClasses(options: ActorOptions, pause: () => Promise<void>) {
@@ -200,8 +200,5 @@ export function nestedClasses(options: ActorOptions, pause: () => Promise<void>)
       return { steps: [...this.state.steps], lines }
     }
   }
-  class LocalNested extends Nested {
-    static override readonly options: ActorOptions = { ...Nested.options, reads: 'local' }
-  }
-  return [Nested, LocalNested]
+  return [Nested]
 }

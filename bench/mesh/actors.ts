@@ -2,16 +2,8 @@
 
 import { Actor, type ActorOptions, type Workflow } from '../../node/index.ts'
 
-/** Answers a remote call without a change, and without asking the replicas to confirm the host. */
+/** Answers a remote call without a change. */
 export class Echo extends Actor {
-  static readonly options: ActorOptions = { readOnly: ['echo'], reads: 'local' }
-  echo(data: Uint8Array): Uint8Array {
-    return data
-  }
-}
-
-/** The same, after the replicas have confirmed the host. */
-export class CertainEcho extends Actor {
   static readonly options: ActorOptions = { readOnly: ['echo'] }
   echo(data: Uint8Array): Uint8Array {
     return data
@@ -47,7 +39,7 @@ export class Cart extends Actor {
 
 /** Reads the same state, and answers as `Echo` does. */
 export class ReadCart extends Cart {
-  static readonly options: ActorOptions = { readOnly: ['total'], reads: 'local' }
+  static readonly options: ActorOptions = { readOnly: ['total'] }
   total(): number {
     return this.state.lines.reduce((sum, { cents, quantity }) => sum + cents * quantity, 0)
   }

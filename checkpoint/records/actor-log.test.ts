@@ -222,13 +222,12 @@ describe('actor log', () => {
       isGone: () => false,
       mark: () => void marked++,
     })
-    log.keepDurable()
     log.migrate({ state: { list: [] }, version: 1, fields: [] })
     expect([marked, log.sequence, log.durable]).toEqual([1, 5, 4])
     expect(log.take(J)).toMatchObject([{ head: { kind: 'snapshot', sequence: 5 } }])
     log.acknowledged(5, J, 0)
     await log.whenDurable(5)
-    expect(log.durableCopy?.state).toEqual({ list: [] })
+    expect([log.durable, log.state]).toEqual([5, { list: [] }])
   })
 
   describe('[deferred-gets-written] changes that are deferred', () => {
@@ -261,7 +260,6 @@ describe('actor log', () => {
 
     test('are written when somebody waits for them, or with the next ordinary change', async () => {
       const { log, defer, marked } = started()
-      log.keepDurable()
       defer(0)
       defer(1)
       expect([marked(), log.sequence, log.durable]).toEqual([0, 3, 1])
@@ -271,8 +269,8 @@ describe('actor log', () => {
       defer(2)
       log.acknowledged(3, J, 1)
       await durable
-      // Changes after the take are in no record, and not part of the durable state.
-      expect((log.durableCopy!.state as State).list).toEqual([0, 1])
+      // Changes after the take are in no record.
+      expect([log.durable, log.sequence]).toEqual([3, 4])
       expect((log.state as State).list).toEqual([0, 1, 2])
       expect(marked()).toBe(1)
       commit(log, 9, (state) => void state.list.push(3))

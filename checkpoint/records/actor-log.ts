@@ -229,15 +229,13 @@ export class ActorLog implements RecordSource {
   #changed: number
   #revision = 0
   #durable: number
-  /** The state after the last acknowledged record, once {@link keepDurable} was called. */
-  #durableCopy: StateCopy | undefined
   #pending: Pending[] = []
   /** Size of the pending changes. */
   #pendingBytes = 0
   /** The batcher has been asked to write the records up to this one [deferred-gets-written]. */
   #asked: number
-  /** For each batch of records that is not acknowledged yet, its last one, and perhaps the state after it. Oldest first. */
-  #unacknowledged: { readonly sequence: number; readonly copy: StateCopy | undefined }[] = []
+  /** The last record that was taken for a journal, until it is acknowledged. */
+  #unacknowledged: number | undefined
   #waiters: Waiter[] = []
   #failure: { readonly error: unknown } | undefined
   /** The journal in which the next delta needs no base. */
@@ -365,10 +363,6 @@ export class ActorLog implements RecordSource {
   get durable(): number {
     return this.#durable
   }
-  /** The state after record {@link durable}, once that has reached the record at which {@link keepDurable} was called. */
-  get durableCopy(): StateCopy | undefined {
-    return this.#durableCopy
-  }
   /** Undefined until a record was acknowledged since the log was loaded. */
   get position(): Position | undefined {
     return this.#position
@@ -412,11 +406,6 @@ export class ActorLog implements RecordSource {
   get isSaved(): boolean {
     const hasAnswers = (this.unrecorded?.changes ?? 0) === this.#unrecordedWritten
     return this.saysWhenDue && this.wakeAt === this.#wakeAtWritten && hasAnswers
-  }
-
-  /** From now on, keeps {@link durableCopy}. That costs memory and time, so it is opt-in. */
-  keepDurable(): void {
-    this.#durableCopy ??= this.copy.hold()
   }
 
   /** A provisional actor exists from its next record on, which has to follow at once. */
@@ -582,7 +571,7 @@ export class ActorLog implements RecordSource {
    * journal [snapshot-or-base-first].
    */
   rolled(journal: LogKey): void {
-    if (this.#journal !== journal || this.#unacknowledged.length === 0) return
+    if (this.#journal !== journal || this.#unacknowledged === undefined) return
     if (this.#failure !== undefined || this.#making !== undefined) return
     if (this.#pending.length > 0) this.#ask()
     else this.#pushUpkeep(this.#isHandedOver ? 'handOver' : 'snapshot')
@@ -703,7 +692,7 @@ export class ActorLog implements RecordSource {
     this.#pending = []
     this.#pendingBytes = 0
     this.#asked = sequence
-    this.#unacknowledged.push({ sequence, copy: this.#durableCopy && this.copy.hold() })
+    this.#unacknowledged = sequence
   }
 
   /**
@@ -831,12 +820,8 @@ export class ActorLog implements RecordSource {
       const ordinal = this.#options.ordinalOf?.(journal)
       if (ordinal !== undefined) this.#changedAt = [ordinal, blockNumber]
     }
-    while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.sequence <= sequence) {
-      const { copy } = this.#unacknowledged.shift()!
-      if (copy === undefined) continue
-      this.#durableCopy?.letGo()
-      this.#durableCopy = copy
-    }
+    if (this.#unacknowledged !== undefined && this.#unacknowledged <= sequence)
+      this.#unacknowledged = undefined
     if (this.#waiters.length === 0) return
     const waiters = this.#waiters
     this.#waiters = waiters.filter((waiter) => waiter.sequence > sequence)

@@ -48,25 +48,22 @@ test('[copy-on-write]: a copy that catches up does not change what it has shared
   expect([mapOf(held).size, mapOf(copies.newest).size]).toEqual([1, 2])
 })
 
-test('[copy-on-write]: a fork that lags behind has its own state, and neither of them keeps copying', () => {
-  const copies = new StateCopies({ map: new Map(), other: {} })
-  const fork = copies.fork()
+test('[copy-on-write]: a borrowed state stays as it is, and is not copied again and again', () => {
+  const state = { map: new Map(), other: {} }
+  const copies = StateCopies.borrowing(state)
   const maps = new Set<object>()
-  const { other } = fork.newest.state as State
   for (let n = 0; n < 50; n++) {
     copies.apply(setting(n), undefined, 0)
-    if (n >= 10) fork.apply(setting(n - 10), undefined, 0)
-    expect([mapOf(copies.newest).size, mapOf(fork.newest).size]).toEqual([n + 1, Math.max(0, n - 9)])
-    maps.add(mapOf(copies.newest)).add(mapOf(fork.newest))
+    maps.add(mapOf(copies.newest))
   }
-  expect(maps.size).toBe(3)
-  // A reader comes and goes, and leaves one copy. That still shares with the fork.
+  expect([mapOf(copies.newest).size, maps.size]).toEqual([50, 1])
+  // A reader comes and goes, and leaves one copy. That still shares with the borrowed state.
   const reader = copies.newest.hold()
   copies.apply(setting(50), undefined, 0)
   reader.letGo()
   copies.apply(setting(51), undefined, 0)
   copies.apply(encode([KEYS, [], 'other', [KEYS, [], 'a', [VALUE, 1]]]), undefined, 0)
-  expect(other).toEqual({})
+  expect(state).toEqual({ map: new Map(), other: {} })
 })
 
 test.each([

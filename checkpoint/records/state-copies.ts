@@ -55,12 +55,20 @@ export class StateCopies {
   #newest: Copy
   /** Older copies that are held, or can catch up. Undefined if there are none: a host has many idle actors. */
   #older: Copy[] | undefined
-  /** The state shares containers with a {@link fork}. */
-  #isForked = false
+  /** The state shares containers with the one given to {@link borrowing}. */
+  #isBorrowed = false
 
   /** Takes ownership of `state`. */
   constructor(state: object) {
     this.#newest = new Copy(state)
+  }
+
+  /** Changes of the result leave `state` as it is. */
+  static borrowing(state: object): StateCopies {
+    const copies = new StateCopies(state)
+    copies.#newest.owned = new WeakSet()
+    copies.#isBorrowed = true
+    return copies
   }
 
   get newest(): StateCopy {
@@ -89,16 +97,7 @@ export class StateCopies {
     this.#older = this.#older.filter(({ holders, missed }) => holders > 0 || missed !== undefined)
     if (this.#older.length > 0) return
     this.#older = undefined
-    if (!this.#isForked) this.#newest.owned = undefined
-  }
-
-  /** A copy-on-write fork that is patched separately, so a lagging reader need not hold a copy per record. */
-  fork(): StateCopies {
-    const fork = new StateCopies({})
-    fork.#newest = this.#share(this.#newest.state)
-    fork.#isForked = true
-    this.#isForked = true
-    return fork
+    if (!this.#isBorrowed) this.#newest.owned = undefined
   }
 
   /** Continues with another state, which may have parts of the newest. */

@@ -110,8 +110,6 @@ export interface ActorOptions {
    * `readOnly` reads several actors at one moment. Default: none.
    */
   readonly transactions?: readonly string[]
-  /** `linearizable` (default), or `local`: read-only methods answer at once from the last durable state, which can be old. */
-  readonly reads?: 'linearizable' | 'local'
   /** Default `'every-call'`. */
   readonly checkpoint?: CheckpointPolicy
   /** Other policies for some methods, by name: `{ pay: 'every-call' }`. */

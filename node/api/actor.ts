@@ -198,7 +198,7 @@ export type AnyActor = Actor<any>
  *
  * After a call that throws, the mesh discards the object, because its fields may be half changed. The next call gets a
  * new object (constructor, `loadState`, `onActivate`) with the state from before. Methods in `readOnly` wait their
- * turn; `reads: 'local'` is refused.
+ * turn.
  */
 export interface OwnState<State> {
   getState(): State

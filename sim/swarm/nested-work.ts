@@ -11,7 +11,7 @@ import type { Presence, Watch } from '../../node/api/watch.ts'
 import { sleep } from '../../node/ports/timing.ts'
 import { checkList, type ListOperation } from '../../testnet/check/linearizability.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
-import { changesOf, type Found, firstState, linesOf, NESTED_TYPES, nestedClasses } from '../nested.ts'
+import { changesOf, type Found, firstState, linesOf, NESTED_TYPE, nestedClasses } from '../nested.ts'
 import { SIM_ISOLATION } from '../sim-thread.ts'
 import type { Named } from './looking-back.ts'
 import type { Profile } from './profile.ts'
@@ -75,8 +75,7 @@ export class NestedWork {
     this.#profile = profile
     this.#random = random
     this.#nextStep = Math.floor(random() * 1e9)
-    const type = this.#pick(NESTED_TYPES)
-    this.actor = { type, name: 'one', key: actorKey(type, 'one') }
+    this.actor = { type: NESTED_TYPE, name: 'one', key: actorKey(NESTED_TYPE, 'one') }
   }
 
   /** The classes for a new process. */
@@ -208,9 +207,7 @@ export class NestedWork {
     const found = await this.#answer(client, () => this.#call(client, what))
     if (found === undefined) return false
     this.#compare(what, found, 'state')
-    // A local read may show any earlier state.
-    const isLocal = this.actor.type === 'LocalNested' && what !== 'readInTurn'
-    if (!isLocal) this.#noteRead(what, start, client, found)
+    this.#noteRead(what, start, client, found)
     return true
   }
 

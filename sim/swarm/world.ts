@@ -19,7 +19,7 @@ import { Availability } from '../availability.ts'
 import type { LedgerHistory } from '../history.ts'
 import { Invariants } from '../invariants.ts'
 import { Machines } from '../machines.ts'
-import { NESTED_TYPES } from '../nested.ts'
+import { NESTED_TYPE } from '../nested.ts'
 import { Oracle } from '../oracle.ts'
 import { KEYED_TYPE, KeyedWork } from './keyed-work.ts'
 import { KvWork } from './kv-work.ts'
@@ -129,7 +129,7 @@ export class World {
         'WideLedger',
         KEYED_TYPE,
         WORKFLOW_TYPE,
-        ...NESTED_TYPES,
+        NESTED_TYPE,
       ],
       wire: profile.wire,
       describe: (id) => {

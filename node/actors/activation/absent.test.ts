@@ -169,7 +169,7 @@ test('reads of the key-value store write nothing', async () => {
   expect(await blocks()).toEqual([])
 })
 
-test('a class with its own fields or with local reads has stand-ins, too', async () => {
+test('a class with its own fields has stand-ins, too', async () => {
   class Own extends Actor {
     static readonly options = { readOnly: ['look'] }
     #n = 7
@@ -184,16 +184,12 @@ test('a class with its own fields or with local reads has stand-ins, too', async
       return this.#n
     }
   }
-  class Near extends Shelf {
-    static override readonly options: ActorOptions = { readOnly: ['list'], reads: 'local' }
-  }
-  await using mesh = await createTestMesh({ actors: { Own, Near } })
+  await using mesh = await createTestMesh({ actors: { Own } })
   const own = mesh.node.actor(Own, 'new')
   expect(await Promise.allSettled([own.look(true), own.look(false)])).toMatchObject([
     { status: 'rejected' },
     { value: 7 },
   ])
-  expect(await mesh.node.actor(Near, 'new', 'x').list()).toEqual(['x'])
   expect((await mesh.node.actors()).actors).toEqual([])
 })
 

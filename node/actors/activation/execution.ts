@@ -63,7 +63,7 @@ import { checkChange } from './index-checks.ts'
 import type { Job } from './jobs.ts'
 import { keepEntries } from './kept-entries.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
-import { type Gate, once, type ReadState } from './output-gate.ts'
+import { type Gate, once } from './output-gate.ts'
 import { encodeWithin, endOf, endTrial, replacementIn, replacing, withAlarms } from './system-calls.ts'
 
 /** Replaces the result of a send, which nobody gets. A target may have many senders, and remembers a call of each. */
@@ -376,16 +376,19 @@ export class Execution {
   }
 
   #read(job: Job): Later {
-    const view = this.#init.gate.view(job.frame)
-    const outcome = this.#execute('read', job, view.base, view.leave, undefined)
-    return after(outcome, (done) => this.#hasRead(job, view, done))
+    const { log, gate } = this.#init
+    const base = log.sequence
+    const unchanged = once(gate.unchanged(job.frame, base))
+    const outcome = this.#execute('read', job, versionOf(log), () => gate.confirmed(base), undefined)
+    return after(outcome, (done) => this.#hasRead(job, base, unchanged, done))
   }
 
-  #hasRead(job: Job, { base, gate, leave }: ReadState, outcome: Outcome): void {
-    if (this.#init.isOver() || !this.#init.jobs.has(job)) return
-    if ('error' in outcome) return this.#threw(job, outcome.error, base.sequence, gate)
+  #hasRead(job: Job, base: number, unchanged: Gate, outcome: Outcome): void {
+    const { isOver, jobs, gate } = this.#init
+    if (isOver() || !jobs.has(job)) return
+    if ('error' in outcome) return this.#threw(job, outcome.error, base, unchanged)
     const { result, left } = outcome
-    this.#answer(job, { kind: 'result', result }, left ? once(leave()) : gate)
+    this.#answer(job, { kind: 'result', result }, left ? once(gate.confirmed(base)) : unchanged)
   }
 
   #write(job: Job): Later {
@@ -396,10 +399,10 @@ export class Execution {
       job.fullDisk = undefined // Each participant judges its own change.
       return transact(job)
     }
-    const base = versionOf(log)
+    const base = log.sequence
     const draft = taskQueue.draft(job.alarm)
-    const outcome = this.#execute('write', job, base, () => gate.confirmed(base.sequence), draft)
-    return after(outcome, (done) => this.#hasWritten(job, base.sequence, done, draft.changes))
+    const outcome = this.#execute('write', job, versionOf(log), () => gate.confirmed(base), draft)
+    return after(outcome, (done) => this.#hasWritten(job, base, done, draft.changes))
   }
 
   #hasWritten(
@@ -523,8 +526,8 @@ export class Execution {
     const waits = joined?.calls.waits ?? services.waits(actor)
     job.waits = waits
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
-    const stored = joined?.stored ?? (info.localReads ? undefined : log.taskQueue)
-    const lists = kind === 'read' && stored ? listsOf(stored, services.makeRef) : undefined
+    const stored = joined?.stored ?? log.taskQueue
+    const lists = kind === 'read' ? listsOf(stored, services.makeRef) : undefined
     const scope: CallScopeInit = {
       calls,
       seed: calls?.init.seed,

@@ -14,7 +14,7 @@ let failing = 0
 let hang = false
 
 class Hooked extends Actor<{ starts: string[]; ends: string[]; count: number }> {
-  static readonly options: ActorOptions = { idleMs: IDLE_MS, readOnly: ['all'], reads: 'local' }
+  static readonly options: ActorOptions = { idleMs: IDLE_MS, readOnly: ['all'] }
   override state = { starts: [] as string[], ends: [] as string[], count: 0 }
   protected override async onActivate(restored: boolean): Promise<void> {
     seen.push(`start ${restored}`)
@@ -51,7 +51,7 @@ const move = async (mesh: RuntimeMesh, to: string): Promise<void> => {
 const others = (mesh: RuntimeMesh): string[] =>
   [...mesh.nodes.keys()].filter((name) => name !== mesh.hostOf(KEY))
 
-test('[output-gate]: onActivate runs before the first call, and what it changes is durable before an answer, a local read too', async () => {
+test('[output-gate]: onActivate runs before the first call, and what it changes is durable before an answer, that of a read too', async () => {
   const mesh = await peers('abc')
   await mesh.await(mesh.node('a').runtime.create(Hooked, 'x'))
   const ref = mesh.node('a').runtime.ref(Hooked, 'x')

@@ -465,8 +465,7 @@ export class LiveActor {
       else void turns.run(() => this.#run(job))
     }
     // It may come before any later transaction, so it waits only for this one [reads-wait-for-outcome].
-    if (this.branch?.isVoting && !this.#init.info.localReads)
-      void this.branch.ended.then(() => turns.wait(go))
+    if (this.branch?.isVoting) void this.branch.ended.then(() => turns.wait(go))
     else if (turns.isFree) void turns.run(() => this.#run(job))
     else turns.wait(go)
   }

@@ -1,7 +1,6 @@
 // Answers of a live actor, and its calls to other actors, leave when everything that they depend on is acknowledged
 // [durable-before-output]. If the class has a relaxed policy, some answers leave earlier [relaxed-only-to-caller].
 
-import { type Version, versionOf } from '../execute/executor.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import type { Relaxed } from '../type/checkpoint-policy.ts'
 import { COMMIT } from '../type/reserved.ts'
@@ -18,15 +17,6 @@ export function once(passed: Promise<void>): Gate {
   return (open) => void passed.then(open, () => {})
 }
 
-/** The state that a read gets. */
-export interface ReadState {
-  readonly base: Version
-  /** For its answer. */
-  readonly gate: Gate
-  /** Resolves when the read may call other actors. */
-  readonly leave: () => Promise<void>
-}
-
 export class OutputGate {
   readonly #init: ActorParts
   /** The last record from before the first call: a new state, or a change by onActivate. */
@@ -37,7 +27,6 @@ export class OutputGate {
   constructor(init: ActorParts) {
     this.#init = init
     this.#begun = init.log.sequence
-    if (init.info.localReads) init.log.keepDurable()
   }
 
   /** Nothing is answered before that record is durable. */
@@ -85,18 +74,6 @@ export class OutputGate {
     if (info.transactions.has(method) || method === COMMIT) return undefined
     if (durability !== undefined || isSend(id) || log.durable < this.#begun) return undefined
     return info.relaxed(method)
-  }
-
-  view(frame: CallFrame): ReadState {
-    const { log, info } = this.#init
-    // Until the first state is durable, there is no older one that a local read could show.
-    if (info.localReads && log.durable >= this.#begun) {
-      const base = { ...versionOf(log), sequence: log.durable, copy: log.durableCopy! }
-      return { base, gate: OPEN, leave: () => Promise.resolve() }
-    }
-    const base = versionOf(log)
-    const passed = this.unchanged(frame, base.sequence)
-    return { base, gate: once(passed), leave: () => this.confirmed(base.sequence) }
   }
 
   /** Replies when the gate opens. */

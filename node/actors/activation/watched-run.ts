@@ -61,7 +61,7 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
   const { entry, info, executor, log, services, spoil } = parts
   const { clock, mesh } = services
   const { method, args, trace } = feed
-  const base = versionOf(log)
+  const base = { ...versionOf(log), sequence: log.sequence }
   if (method === RECORD) {
     feed.take({ result: encode(base.sequence), patches: undefined, left: false }, base.sequence, base.copy)
     return true
@@ -112,7 +112,7 @@ function errorOfTaking(
   { info }: WatchedParts,
   feed: Feed,
   done: Done,
-  base: Version,
+  base: Version & { readonly sequence: number },
 ): ErrorFrame | undefined {
   try {
     feed.take(done, base.sequence, base.copy)

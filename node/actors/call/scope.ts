@@ -246,7 +246,7 @@ export class CallScope implements RunningCall {
     if (this.#lists !== undefined) return this.#lists
     if (this.flow !== undefined) throw this.outsideTurn(`list ${what}`)
     throw new StateError(
-      `${this.chain.at(-1)} can't list its ${what} in a local read or onDeactivate. Do it in another method`,
+      `${this.chain.at(-1)} can't list its ${what} in onDeactivate. Do it in another method`,
     )
   }
 

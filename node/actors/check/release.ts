@@ -180,7 +180,7 @@ export class Release {
         return decodeUser(executor.initial, this.makeRef) as object
       })
       const copy = new StateCopies(state).newest
-      await executor!.begin({ copy, fields, sequence: 0, bytes: 0, durable: 0 }, false)
+      await executor!.begin({ copy, fields, bytes: 0 }, false)
       return whySchemaRefuses(info, state) ?? state
     } catch (error) {
       return reasonOf(error)

@@ -18,22 +18,17 @@ import type { Place } from './footprint.ts'
 
 /** The state after one record. To use it after an `await`, call `copy.hold()`. */
 export interface Version {
-  readonly sequence: number
   readonly copy: StateCopy
   /** About the size of the encoded state. */
   readonly bytes: number
-  /** Nobody reads states before this record any more. */
-  readonly durable: number
   /** As in `StoredState`. They stay the same while an executor lives. */
   readonly fields: readonly string[]
 }
 
 /** The current version of a log. */
-export const versionOf = ({ sequence, copy, bytes, durable, fields }: Version): Version => ({
-  sequence,
+export const versionOf = ({ copy, bytes, fields }: Version): Version => ({
   copy,
   bytes,
-  durable,
   fields,
 })
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { type ActorKey, peerId } from '../../../mesh/ids.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
-import type { ActorClass, OwnState } from '../../api/actor.ts'
+import type { OwnState } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { ActorError } from '../../api/errors.ts'
@@ -223,21 +223,15 @@ test('[exactly-once-in-state], [atomic-calls]: hosts die in the middle of calls,
   }
 })
 
-test('only one of the methods, and local reads are refused with an explanation', () => {
+test('only one of the methods is refused with an explanation', () => {
   class Half extends Actor {
     getState(): object {
       return {}
     }
   }
-  class Local extends Page {
-    static readonly options: ActorOptions = { reads: 'local' }
-  }
-  const says = (type: ActorClass, text: string) => expect(() => describeType(type)).toThrow(text)
-  says(
-    Half,
+  expect(() => describeType(Half)).toThrow(
     'Half has getState and no loadState: a class with both keeps its state in its own fields; rename getState',
   )
-  says(Local, 'Local.options.reads is "local", and Local keeps its state in its own fields')
 })
 
 test('a getState that returns no plain object fails the call, with an explanation', async () => {

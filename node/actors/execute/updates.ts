@@ -103,7 +103,7 @@ export class Updates {
     const present = plain(draft.state) as object
     const read = new Set(updates.flatMap(({ effect }) => [...effect.read]))
     const stale = new Set([...read].filter((field) => difference(at(before, field), at(present, field))))
-    const [then, now] = [forkOf(before), forkOf(present)]
+    const [then, now] = [StateCopies.borrowing(before), StateCopies.borrowing(present)]
     for (const { by, change, effect: first } of updates) {
       let effect = first
       if (!wanted.has(by.id) || errors.has(by.id)) effect = DROPPED
@@ -150,7 +150,7 @@ export class Updates {
     this.#batch = {
       held: this.#newest.hold(),
       before,
-      after: forkOf(before),
+      after: StateCopies.borrowing(before),
       updates: [],
       updaters: new Set(),
     }
@@ -163,9 +163,6 @@ export class Updates {
 }
 
 const DROPPED: Effect = { used: new Set(), read: new Set() }
-
-/** Its changes leave `state` as it is. */
-const forkOf = (state: object): StateCopies => new StateCopies(state).fork()
 
 const at = (state: object, field: Field): unknown => (field === WHOLE ? state : memberOf(state, field))
 

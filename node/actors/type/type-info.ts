@@ -42,7 +42,6 @@ export interface TypeInfo extends TypeEntry {
   readonly staysAwake: boolean
   /** The class has {@link OWN_STATE}, so its state is in its own fields. */
   readonly ownState: boolean
-  readonly localReads: boolean
   readonly indexes: readonly IndexInfo[]
   /** Undefined if the actors run in the peer's thread. */
   readonly isolation: Isolation | undefined
@@ -118,8 +117,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     readOnly,
     volatile,
     transactions: transactionsOf(name, input, allMethods),
-    ownState: hasOwnState(name, methods, input),
-    localReads: input.reads === 'local',
+    ownState: hasOwnState(name, methods),
     indexes: indexesOf(name, type),
     isolation: isolationOf(name, type, input),
     relaxed: relaxedOf(name, input, allMethods),
@@ -200,20 +198,14 @@ function checkIsActor(type: ActorClass, given: string | undefined): void {
   )
 }
 
-function hasOwnState(name: string, methods: ReadonlySet<string>, { reads }: ActorOptions): boolean {
+function hasOwnState(name: string, methods: ReadonlySet<string>): boolean {
   const [missing, ...more] = OWN_STATE.filter((method) => !methods.has(method))
-  if (missing !== undefined) {
-    if (more.length > 0) return false
-    const [there] = OWN_STATE.filter((method) => method !== missing)
-    throw new BadInputError(
-      `${name} has ${there} and no ${missing}: a class with both keeps its state in its own fields; rename ${there} where that is not meant`,
-    )
-  }
-  if (reads === 'local')
-    throw new BadInputError(
-      `${name}.options.reads is "local", and ${name} keeps its state in its own fields, which are never those of an earlier record: leave it out`,
-    )
-  return true
+  if (missing === undefined) return true
+  if (more.length > 0) return false
+  const [there] = OWN_STATE.filter((method) => method !== missing)
+  throw new BadInputError(
+    `${name} has ${there} and no ${missing}: a class with both keeps its state in its own fields; rename ${there} where that is not meant`,
+  )
 }
 
 function versionOf(name: string, { version = 0, migrate, downgrade, schema }: ActorClass): number {
@@ -250,7 +242,6 @@ const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
   creates: true,
   transactions: true,
   isolation: true,
-  reads: true,
   checkpoint: true,
   checkpointPerMethod: true,
   retry: true,

@@ -48,7 +48,6 @@ export type ToWorker =
   /** Begins with the state from the pieces. `isInitial`: with the state from the constructor. */
   | {
       readonly t: 'begin'
-      readonly sequence: number
       readonly isInitial: boolean
       readonly fields: readonly string[]
     }
@@ -59,17 +58,12 @@ export type ToWorker =
       readonly run: number
       readonly seed: Seed | undefined
       readonly chain: readonly ActorKey[]
-      /** Sequence of the state on which it works. */
-      readonly sequence: number
-      readonly durable: number
       readonly hasTaskQueue: boolean
       readonly place: FlowScope['place'] | undefined
     } & Pick<Invocation, 'kind' | 'method' | 'args' | 'closure'>)
   | { readonly t: 'cancel'; readonly run: number }
   | {
       readonly t: 'changed'
-      readonly sequence: number
-      readonly durable: number
       /** About the size of the encoded state. */
       readonly bytes: number
       readonly patches: Uint8Array

@@ -101,7 +101,7 @@ class WorkerExecutor implements Executor {
     return this.#initial
   }
 
-  async begin({ sequence, copy, fields }: Version, isInitial: boolean): Promise<void> {
+  async begin({ copy, fields }: Version, isInitial: boolean): Promise<void> {
     const pieces = isInitial ? undefined : encodePieces(copy.state)
     copy.hold()
     for (let piece = pieces?.next(); piece !== undefined && piece.done !== true; ) {
@@ -113,7 +113,7 @@ class WorkerExecutor implements Executor {
     copy.letGo()
     this.check()
     const taken = this.#take()
-    this.#post({ t: 'begin', sequence, isInitial, fields })
+    this.#post({ t: 'begin', isInitial, fields })
     await taken
   }
 
@@ -134,9 +134,9 @@ class WorkerExecutor implements Executor {
     })
   }
 
-  changed({ sequence, durable, bytes }: Version, encoded: Uint8Array): void {
+  changed({ bytes }: Version, encoded: Uint8Array): void {
     const patches = own(encoded)
-    this.#post({ t: 'changed', sequence, durable, bytes, patches }, moved(patches))
+    this.#post({ t: 'changed', bytes, patches }, moved(patches))
   }
 
   /** Users' classes are not notified. */
@@ -150,9 +150,8 @@ class WorkerExecutor implements Executor {
     if (this.#over === undefined) this.#close(new ExecutorLost('its object is over'))
   }
 
-  #begin(run: number, { kind, method, args: values, base, scope, closure }: Invocation): void {
+  #begin(run: number, { kind, method, args: values, scope, closure }: Invocation): void {
     const args = own(values)
-    const { sequence, durable } = base
     const { chain, taskQueue, cancellation } = scope
     const hasTaskQueue = taskQueue !== undefined
     this.#post(
@@ -161,8 +160,6 @@ class WorkerExecutor implements Executor {
         run,
         seed: scope.seed?.(),
         chain,
-        sequence,
-        durable,
         hasTaskQueue,
         kind,
         method,

@@ -30,8 +30,6 @@ export interface WorkerSideInit extends Line {
   readonly services?: Services | undefined
 }
 
-type Change = ToWorker & { readonly t: 'changed' }
-
 const NO_TIME_LIMIT = Number.POSITIVE_INFINITY
 
 export class WorkerSide {
@@ -43,22 +41,16 @@ export class WorkerSide {
   /** Those runs that are methods of workflows. */
   readonly #workflows = new Set<number>()
   #pieces: Builder | undefined
-  readonly #hasLocalReads: boolean
   #copies = new StateCopies({})
-  /** The record that has made the newest copy, and about the size of its state. */
-  #sequence = 0
+  /** About the size of the newest state. */
   #bytes = 0
   #fields: readonly string[] = []
-  /** For local reads: the durable state, and the records after it. */
-  #durable: StateCopies | undefined
-  readonly #later: Change[] = []
 
   /** Throws the constructor's error, or UnfitState if the module does not have the class. */
   constructor({ start, classes, services, module, post, ask, clock }: WorkerSideInit) {
     this.#post = post
     const types = new ActorTypes(classes)
     const info = findClass(types, start.type, module)
-    this.#hasLocalReads = info.localReads
     this.#info = info
     this.#peer = new PeerProxy({ types, info, post, ask, clock })
     const { actor, kv, index, states, changes, makeRef, present } = this.#peer
@@ -102,14 +94,12 @@ export class WorkerSide {
     }
   }
 
-  #begin({ sequence, isInitial, fields }: ToWorker & { readonly t: 'begin' }): void {
+  #begin({ isInitial, fields }: ToWorker & { readonly t: 'begin' }): void {
     const { makeRef } = this.#peer
     const state = (isInitial ? decodeUser(this.initial, makeRef) : this.#pieces!.value) as object
     this.#pieces = undefined
     this.#copies = new StateCopies(state)
-    this.#sequence = sequence
     this.#fields = fields
-    if (this.#hasLocalReads) this.#durable = this.#copies.fork()
     this.#take(this.#executor.begin(this.#version(), isInitial))
   }
 
@@ -120,30 +110,18 @@ export class WorkerSide {
     )
   }
 
-  #changed(change: Change): void {
+  #changed(change: ToWorker & { readonly t: 'changed' }): void {
     this.#copies.apply(change.patches, this.#peer.makeRef, change.bytes)
-    this.#sequence = change.sequence
     this.#bytes = change.bytes
     this.#executor.changed(this.#version())
-    if (this.#durable !== undefined) this.#later.push(change)
-    this.#follow(change.durable)
   }
 
-  #follow(durable: number): void {
-    while (this.#later.length > 0 && this.#later[0]!.sequence <= durable)
-      this.#durable?.apply(this.#later.shift()!.patches, this.#peer.makeRef, this.#bytes)
-  }
-
-  /** A run begins on the newest state, or on the durable one. Some records do not change the state. */
-  #version(sequence = this.#sequence, durable = sequence): Version {
-    const { newest } = sequence < this.#sequence ? this.#durable! : this.#copies
-    return { sequence, durable, bytes: this.#bytes, copy: newest, fields: this.#fields }
+  #version(): Version {
+    return { bytes: this.#bytes, copy: this.#copies.newest, fields: this.#fields }
   }
 
   #run({
     run,
-    sequence,
-    durable,
     kind,
     method,
     args,
@@ -158,14 +136,13 @@ export class WorkerSide {
     if (kind === 'workflow') this.#workflows.add(run)
     const ofThisRun: readonly ActorKey[] = [...chain]
     this.#peer.begin(run, ofThisRun)
-    this.#follow(durable)
     const work: Invocation = {
       kind,
       method,
       args,
       closure,
       detach: kind === 'watch' ? () => this.#post({ t: 'detach', run }, []) : undefined,
-      base: this.#version(sequence, durable),
+      base: this.#version(),
       // The peer's thread makes the calls of this run, and knows their low-water marks and time limits.
       scope: {
         seed: seed && (() => seed),
