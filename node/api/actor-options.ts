@@ -53,8 +53,6 @@ export interface ActorOptions {
         /** Only these peers, by name or id. */
         readonly peers?: readonly string[]
       }
-  /** The default, and the only value: a record counts once it is on the disks of a majority. For less, see `checkpoint`. */
-  readonly durability?: 'synced'
   /** Only peers with all these labels run the actor. */
   readonly labels?: Readonly<Record<string, string>>
   /**

@@ -54,7 +54,7 @@ export class AnsweredCalls {
     const known = rememberedAnswer(this.#log, frame)
     if (known === undefined) return false
     const { answer, sequence } = known
-    // Under relaxed durability the first answer did not wait for the record, so the retry does not either.
+    // Under a relaxed policy the first answer did not wait for the record, so the retry does not either.
     const isEarly = answer.kind === 'result' && this.#gate.relaxed(frame) !== undefined
     this.#gate.answer(answer, sequence === undefined || isEarly ? OPEN : this.#gate.written(sequence), reply)
     return true

@@ -60,10 +60,6 @@ test('sends take no durability, and other values are refused', async () => {
   const advice = /the only durability is 'synced'.*checkpoint: /
   const wrong = { durability: 'replicated' as 'synced' }
   await expect(mesh.await(runtime.ref(Counter, 'x').with(wrong).increment(1))).rejects.toThrow(advice)
-  class Cheap extends Counter {
-    static override readonly options = { ...Counter.options, ...wrong }
-  }
-  await expect(mesh.add('z', [Cheap])).rejects.toThrow(advice)
 })
 
 test('an unknown option is refused, however the call is made', async () => {

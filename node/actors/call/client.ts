@@ -24,7 +24,6 @@ import { tracing } from '../../ports/tracing.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import type { ErrorAnswer } from '../messages/frames.ts'
 import type { Query } from '../messages/watch-frames.ts'
-import { checkDurability } from '../type/durability.ts'
 import { CONSUMERS_TYPE, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep, tooManyCalls, tooManyNestedCalls } from './call-errors.ts'
@@ -235,7 +234,7 @@ export class Client {
     const chain = scope?.chain ?? []
     if (chain.length >= MOST_RETURNS && chain.filter((key) => key === target.key).length >= MOST_RETURNS)
       throw tooDeep(chain, target.key)
-    checkDurability(options.durability, 'durability')
+    checkDurability(options.durability)
     const isAborted =
       scope !== undefined && (scope.signal.aborted || this.#services.clock.now() >= scope.deadline)
     const isCleanup = isAborted && scope.calls?.mayCleanUp(target, method) === true
@@ -584,4 +583,11 @@ function checkSendOptions(options: CallOptions, method: string): void {
 export function timeoutOf({ timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): number {
   if (timeoutMs > 0 && !Number.isNaN(timeoutMs)) return Math.min(timeoutMs, MAX_TIMEOUT_MS)
   throw new BadInputError(`timeoutMs is ${timeoutMs}: give a number of milliseconds above 0`)
+}
+
+function checkDurability(value: unknown): void {
+  if (value === undefined || value === 'synced') return
+  throw new BadInputError(
+    `durability is ${JSON.stringify(value)}, but the only durability is 'synced': on the disks of a majority. Write that, or leave it out. To answer before the disks have a change, give the class a relaxed policy, such as checkpoint: { everyMs: 100 }`,
+  )
 }

@@ -42,3 +42,9 @@ test.each<[keyof ActorOptions, unknown]>([
   expect(() => described(options)).toThrow(BadInputError)
   expect(() => described(options)).toThrow(`Trainer.options.${option} is `)
 })
+
+test('an unknown option is refused, with those that exist', () => {
+  expect(() => described({ zone: 'b' } as ActorOptions)).toThrow(
+    /^Trainer.options.zone does not exist.* labels, /,
+  )
+})

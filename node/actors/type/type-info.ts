@@ -11,7 +11,6 @@ import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { RECORD } from '../../api/watch.ts'
 import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
-import { checkDurability } from './durability.ts'
 import { type IndexInfo, indexesOf } from './indexes.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { checkLabels, placementOf } from './placement.ts'
@@ -232,7 +231,6 @@ const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
   maxRestarts: true,
   maxRetries: true,
   replicas: true,
-  durability: true,
   labels: true,
   resources: true,
   owner: true,
@@ -252,7 +250,6 @@ function registryOptions(name: string, input: ActorOptions): ClassOptions {
   const replicas = limit(name, 'replicas', wanted.count ?? DEFAULT_REPLICAS, 1)
   if (replicas > MAX_REPLICAS)
     throw new BadInputError(`${name}.options.replicas is ${replicas}, but must be at most ${MAX_REPLICAS}`)
-  checkDurability(input.durability, `${name}.options.durability`)
   const placement = placementOf(name, input)
   checkLabels(input.labels ?? {}, `${name}.options.labels`)
   checkLabels(wanted.labels ?? {}, `${name}.options.replicas.labels`)
