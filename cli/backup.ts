@@ -2,7 +2,6 @@
 
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 
@@ -42,16 +41,8 @@ export const backupCommand: CommandSpec = {
       return undefined
     }
     const backup = await run.services.control(dataDir).send('POST /v1/backup', { file })
-    run.print(backup, () => {
-      const { actors, bytes, at, busy } = backup
-      const late = busy.map(({ name }) => printable(name)).join(', ')
-      return [
-        `${file}: ${actors} actors as of ${new Date(at).toISOString()}, ${bytes} bytes\n`,
-        busy.length === 0
-          ? ''
-          : `Some calls on ${late} did not end in time. The backup has them as if these peers had been lost then\n`,
-      ].join('')
-    })
+    const { actors, bytes, at } = backup
+    run.print(backup, () => `${file}: ${actors} actors as of ${new Date(at).toISOString()}, ${bytes} bytes\n`)
     return undefined
   },
 }

@@ -156,7 +156,8 @@ export const GRANTS = {
     consumer: HOSTS,
 
     // Backups and the archive.
-    cut: HOSTS,
+    flush: HOSTS,
+    keepJournals: HOSTS,
     watermark: HOSTS,
     archived: HOSTS,
     archiveNow: HOSTS,

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { type BootId, bootId, type PeerId } from '../mesh/ids.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
+import { takeBackup } from './backup.ts'
 import { cutPairs } from './cuts.ts'
 import { slowLoop } from './slow-loop.ts'
 import { calls } from './waits.ts'
@@ -168,7 +169,7 @@ test('large results, creations and backups also work through other peers', async
   await at.mesh.clock.run(2500)
   expect(await took(at, () => at.tokens(caller, 'a'))).toBeLessThan(200)
   expect(await took(at, () => at.call(caller, 'new', 'add', 'n1'))).toBeLessThan(1000)
-  await at.mesh.await(at.runtimes.get(caller)!.backups.consistentCuts.take())
+  await at.mesh.await(takeBackup(at.mesh, at.runtimes.get(caller)!))
 })
 
 test('[link-ends-forwarding]: forwarding ends once the link works, however many calls are on their way', async () => {

@@ -3,7 +3,6 @@
 import { MemoryObjects } from '../checkpoint/archive/object-store.ts'
 import { openMemoryStore } from '../checkpoint/store/memory-store.ts'
 import type { PeerId } from '../mesh/ids.ts'
-import type { JournalEntry } from '../mesh/registry/types.ts'
 import { ArchiveReader, reachOf } from '../node/actors/archive/archive-reader.ts'
 import { lengthOf, type Moment } from '../node/actors/archive/moment.ts'
 import { foundRestoredMesh, type Restored } from '../node/actors/backup/restored-store.ts'
@@ -13,6 +12,7 @@ import { ActorError, MeshError } from '../node/api/errors.ts'
 import { leave } from '../node/peer/leave.ts'
 import { EPOCH, rowsOf, SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
 import { randomHex } from '../testnet/random.ts'
+import { takeBackup } from './backup.ts'
 import type { Shown } from './swarm/judge.ts'
 
 export const pick = <Item>(random: () => number, items: readonly Item[]): Item =>
@@ -102,15 +102,7 @@ export abstract class AppRun {
 
   /** Takes a backup. The function that it resolves with destroys all peers and disks, and founds and resumes a new mesh. */
   protected async backUp(): Promise<() => Promise<void>> {
-    const moment = await this.ask(({ backups }) => backups.consistentCuts.take())
-    const copies = ({ key }: JournalEntry) =>
-      [...this.mesh.disks.values()].map((disk) => disk.writtenLogs.get(key) ?? [])
-    const journals = new Map(
-      [...moment.registry.journals.values()].map((journal) => {
-        const whole = copies(journal).find(({ length }) => length >= lengthOf(journal))!
-        return [journal.key, whole.slice(0, lengthOf(journal)).map(({ block }) => block)]
-      }),
-    )
+    const { journals, ...moment } = await this.ask((runtime) => takeBackup(this.mesh, runtime))
     return () =>
       this.#restore(moment, async function* ({ key }) {
         yield journals.get(key)!

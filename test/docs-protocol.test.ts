@@ -70,9 +70,7 @@ test.each([
   expect(firstCells(title)).toEqual([...new Set(kinds)].sort())
 })
 
-test('the steps of a backup, the services, and the reasons for refused commands', () => {
-  const [, steps = ''] = /type Step = (.*)/.exec(read('node/actors/backup/consistent-cut.ts')) ?? []
-  expect(firstCells('step')).toEqual([...steps.matchAll(/'([\w-]+)'/g)].map((match) => match[1]!).sort())
+test('the services, and the reasons for refused commands', () => {
   const [, reasons = ''] = /type RejectReason =([\s\S]*?)\n\n/.exec(read('mesh/registry/types.ts')) ?? []
   expect(firstCells('reason')).toEqual([...reasons.matchAll(/'([\w-]+)'/g)].map((match) => match[1]!).sort())
   const services = filesIn('node')

@@ -42,8 +42,7 @@ test('a backup under load and a restore elsewhere keep all the money of the bank
   await net.waitUntil('the bank is busy', () => done.length > 200)
   const before = [...done]
   const file = join(net.dir, 'bank.backup')
-  const { busy } = await new ControlClient(join(net.dir, 'peer-1')).send('POST /v1/backup', { file })
-  expect(busy).toEqual([])
+  await new ControlClient(join(net.dir, 'peer-1')).send('POST /v1/backup', { file })
   const known = new Set(before.map(({ id }) => id))
   const maybe = [...begun.values()].filter(({ id }) => !known.has(id))
   await net.waitUntil('it goes on', () => done.length > before.length + 200)

@@ -289,7 +289,7 @@ export class Runtime {
       target: (key) => this.#target(typeOfActor(key), nameOfActor(key)),
       waits: this.#waits,
     })
-    this.transactions = new AppTransactions(this.#coordinator, () => this.host.holdsCalls)
+    this.transactions = new AppTransactions(this.#coordinator)
     this.#subscriptions = new Subscriptions(services, () => this.#hosting.watches)
     this.kv = new KeyValue({
       ...services,

@@ -358,11 +358,6 @@ export interface BackupOutcome {
   readonly at: number
   readonly actors: number
   readonly bytes: number
-  /**
-   * Peers whose calls did not end within three seconds. These calls are in the backup as if their hosts had been lost
-   * at that moment.
-   */
-  readonly busy: readonly PeerRef[]
 }
 
 /** The result of a restore. */
@@ -730,8 +725,8 @@ export interface MeshNode {
   erase(options?: EraseOptions): Promise<EraseOutcome>
   /**
    * Writes a backup of the whole mesh, as a consistent cut, into a file on this machine. {@link restoreBackup} makes a new
-   * mesh from it. Running calls get three seconds to end. New calls wait only briefly, and continue while the
-   * file is written. Rejects with MESH_UNAVAILABLE if a lost peer is not recovered within a minute, and with BAD_INPUT
+   * mesh from it. It has every call that was answered before. No call waits for it, so a plain method that is running can be
+   * half done in it, as after a crash. Rejects with MESH_UNAVAILABLE if a lost peer is not recovered within a minute, and with BAD_INPUT
    * if the file cannot be written, or if the mesh is encrypted and this peer lacks the key.
    */
   backup(file: string): Promise<BackupOutcome>

@@ -439,17 +439,6 @@ test('an alarm whose method is a reading transaction rings once', async () => {
   expect(runs).toBe(1)
 })
 
-test('[drain-before-cut]: a function of the app does not begin while a backup holds new calls', async () => {
-  const at = await stage()
-  at.app.host.holdCalls()
-  const given = at.app.transactions.run(() => at.purse('a').put(1))
-  const seen = watch(given)
-  await at.mesh.clock.run(500)
-  expect(seen.settled).toBe(false)
-  at.app.host.goOn()
-  await at.mesh.await(given)
-})
-
 test('the key-value store takes part', async () => {
   const at = await stage()
   const { kv, transactions } = at.app

@@ -51,14 +51,6 @@ export interface ActivityDetails extends Activity {
   readonly unsaved: number
 }
 
-/** A call without an answer, for which a backup may wait (consistent-cut.ts). */
-export interface Unfinished {
-  /** How long its method has been running. */
-  readonly forMs: number
-  /** It has called other actors, or its change is being written. */
-  readonly isHalfDone: boolean
-}
-
 export const IDLE: Activity = { waiting: 0, waitingMs: 0, saving: 0, savingMs: 0, running: [] }
 
 /** The waiting calls of an actor, in any order. */

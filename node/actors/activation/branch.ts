@@ -87,7 +87,7 @@ export class Branch {
   readonly #parts: BranchParts
   readonly #token: string
   readonly #found: Participant['found']
-  /** Stands for the branch among the actor's calls, so that moves, backups and `mesh explain` see it. */
+  /** Stands for the branch among the actor's calls, so that moves and `mesh explain` see it. */
   readonly #turn: Job
   readonly #unlock: () => void
   #phase: 'open' | 'voting' | 'prepared' | 'ended' = 'open'

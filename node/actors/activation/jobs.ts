@@ -28,14 +28,7 @@ import type { Waits } from '../call/waits.ts'
 import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
 import { compareAges } from '../messages/transaction-frames.ts'
-import {
-  type Activity,
-  type Lock,
-  type RunDetails,
-  type Running,
-  type Unfinished,
-  waitingOf,
-} from './activity.ts'
+import { type Activity, type Lock, type RunDetails, type Running, waitingOf } from './activity.ts'
 import { overloadedAnswer } from './backlog.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
 import type { Permit } from './full-disk.ts'
@@ -534,22 +527,6 @@ export class Jobs {
     const { waiting: saving, waitingMs: savingMs } = waitingOf(calls.filter(hasReturned), now)
     const activity = { ...waitingOf(this.waiting, now), saving, savingMs, running }
     return this.owner.hasObject ? activity : { ...activity, isStarting: true }
-  }
-
-  /** The calls that have begun. If none has, one entry represents the queued calls, unless the actor cannot start. */
-  unfinished(): readonly Unfinished[] {
-    const now = this.#clock.now()
-    if (!this.owner.hasObject) {
-      if (this.problem !== '' || this.queued === 0) return []
-      return [{ forMs: waitingOf(this.waiting, now).waitingMs, isHalfDone: false }]
-    }
-    const calls = this.#calls()
-    const begun = calls.flatMap(({ runsSince, waits }) =>
-      waits
-        ? { forMs: now - (runsSince ?? now), isHalfDone: runsSince === undefined || waits.hasCalled }
-        : [],
-    )
-    return begun.length > 0 || calls.length === 0 ? begun : [{ forMs: 0, isHalfDone: false }]
   }
 
   /** The running calls, the longest first. */

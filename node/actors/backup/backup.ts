@@ -1,5 +1,5 @@
-// Writes a backup of the whole mesh: an archive with one moment, in one file. It finds a consistent cut (consistent-cut.ts), and then copies all journals up to
-// that cut while calls continue, without the deleted actors (backup-filter.ts).
+// Writes a backup of the whole mesh: an archive with one moment, in one file. It finds the present moment (present.ts), and
+// copies all journals up to there, without the deleted actors (backup-filter.ts). Calls go on all the while.
 
 import { BackupFile } from '../../../checkpoint/archive/backup-file.ts'
 import { type ArchivedLog, Catalog } from '../../../checkpoint/archive/catalog.ts'
@@ -8,7 +8,6 @@ import { emptyLog, LogUpload } from '../../../checkpoint/archive/stored-log.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
-import { knownNames } from '../../../mesh/peer-names.ts'
 import { snapshotBlocks } from '../../../mesh/registry/blocks.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { JournalEntry } from '../../../mesh/registry/types.ts'
@@ -20,17 +19,20 @@ import { lengthOf, type Moment } from '../archive/moment.ts'
 import { type Blocks, blocksOf } from '../archive/terms.ts'
 import { isCounted } from '../type/reserved.ts'
 import { BackupFilter } from './backup-filter.ts'
-import { ConsistentCuts, KEEP_MS } from './consistent-cut.ts'
+import { JournalLease, serveJournalLeases } from './journal-lease.ts'
+import { patiently, presentMoment, serveFlushes } from './present.ts'
 import { type RestoringParts, restoreActors } from './restore-actors.ts'
+
+/** A lost host is recovered within this time. */
+const PATIENCE_MS = 60_000
 
 export class Backups {
   readonly #init: RestoringParts
-  readonly consistentCuts: ConsistentCuts
-  #keptAt = Number.NEGATIVE_INFINITY
 
   constructor(init: RestoringParts) {
     this.#init = init
-    this.consistentCuts = new ConsistentCuts(init)
+    serveFlushes(init)
+    serveJournalLeases(init)
   }
 
   /** They encrypt and authenticate what this peer writes. */
@@ -40,21 +42,30 @@ export class Backups {
 
   async write(file: string): Promise<BackupOutcome> {
     checkHost(this.#init.mesh, 'a backup')
+    return this.withMoment((moment, lease) => this.#write(file, moment, lease))
+  }
+
+  /** Has `use` read the present moment. No journal is retired meanwhile, as long as `use` renews the lease. */
+  async withMoment<Result>(use: (moment: Moment, lease: JournalLease) => Promise<Result>): Promise<Result> {
+    const lease = new JournalLease(this.#init)
     try {
-      return await this.#write(file)
+      const moment = await patiently(this.#init, PATIENCE_MS, async () => {
+        await lease.renew()
+        return presentMoment(this.#init)
+      })
+      return await use(moment, lease)
     } finally {
-      this.consistentCuts.done()
+      lease.end()
     }
   }
 
-  async #write(file: string): Promise<BackupOutcome> {
-    const { busy, ...moment } = await this.consistentCuts.take()
+  async #write(file: string, moment: Moment, lease: JournalLease): Promise<BackupOutcome> {
     const { at, registry: table } = moment
     if (table.keyId !== undefined && this.keys === undefined)
       throw new BadInputError(
         'this mesh is encrypted, and its key protects a backup from changes. Make the backup on a peer that has the key',
       )
-    const bytes = await this.#copy(file, moment).catch((cause: unknown) => {
+    const bytes = await this.#copy(file, moment, lease).catch((cause: unknown) => {
       const failed = `writing the backup to ${file} failed: ${reasonOf(cause)}`
       if (cause instanceof MeshUnavailableError)
         throw new MeshUnavailableError(`${failed}. Try again`, { cause })
@@ -65,18 +76,17 @@ export class Backups {
       at,
       actors: livingIn(table.shards.values().filter(isCounted)),
       bytes,
-      busy: busy.map((peer) => ({ peerId: peer, name: knownNames(this.#init.mesh)(peer) })),
     }
   }
 
-  async #copy(file: string, moment: Moment): Promise<number> {
+  async #copy(file: string, moment: Moment, lease: JournalLease): Promise<number> {
     const filter = new BackupFilter(moment.registry, this.keys, moment.at)
     for (const journal of moment.registry.journals.values()) {
       let blockNumber = 0
-      for await (const blocks of this.#scan(journal))
+      for await (const blocks of this.#scan(journal, lease))
         for (const block of blocks) filter.survey({ log: journal.key, blockNumber: blockNumber++, block })
     }
-    const scan = (journal: JournalEntry): Blocks => this.#scan(journal)
+    const scan = (journal: JournalEntry): Blocks => this.#scan(journal, lease)
     async function* filtered(journal: JournalEntry): Blocks {
       for await (const blocks of scan(journal)) yield blocks.map((block) => filter.filter(block))
     }
@@ -97,14 +107,11 @@ export class Backups {
       throw new BadInputError(`${file} has no actor ${key}`)
   }
 
-  async *#scan(journal: JournalEntry): Blocks {
-    const { clock, mesh } = this.#init
+  async *#scan(journal: JournalEntry, lease: JournalLease): Blocks {
+    const { mesh } = this.#init
     let length = 0
     for await (const blocks of blocksOf(this.#init, journal.key, 0, lengthOf(journal))) {
-      if (clock.now() - this.#keptAt > KEEP_MS / 3) {
-        this.consistentCuts.keepJournals()
-        this.#keptAt = clock.now()
-      }
+      void lease.renew()
       await mesh.background.spend(
         'backup',
         blocks.length,

@@ -2,21 +2,17 @@
 // archive of the mesh, or in a source that somebody has named.
 
 import { StoreUnavailable } from '../../../checkpoint/archive/object-store.ts'
-import { peerOfBoot } from '../../../mesh/ids.ts'
 import { stampAt } from '../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../mesh/registry/types.ts'
-import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
-import { Backoff, sleep } from '../../ports/timing.ts'
+import { BadInputError } from '../../api/errors.ts'
 import { type ArchiveReader, iso, reachOf, Unrestorable } from '../archive/archive-reader.ts'
-import { lengthOf, type Moment, MomentGone, momentAt, pastOfMesh } from '../archive/moment.ts'
-import { takeWatermark, watermarkBeyond } from '../archive/watermark.ts'
+import { lengthOf, type Moment, MomentGone } from '../archive/moment.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
-import { TAIL } from '../messages/query-requests.ts'
 import { type Copy, PastActors } from './past-actors.ts'
+import { momentOnDisks, patiently, presentMoment } from './present.ts'
 
 /** The clock of whoever names a time may be ahead by this much. */
 const AHEAD_MS = 10_000
-const FLUSH_MS = 3000
 /** A journal ends, or a host is recovered, within this time. */
 const PATIENCE_MS = 30_000
 
@@ -33,22 +29,7 @@ export class PastSources {
 
   /** A moment with every call of the type that was answered so far. All that this peer requests afterwards is beyond it. */
   async present(type: string): Promise<PastActors> {
-    const { mesh } = this.#parts
-    const moment = await this.#patiently(async () => {
-      await mesh.catchUp()
-      const open = mesh.registry!.journals.recent().filter(({ status }) => status.kind === 'open')
-      // A relaxed checkpoint defers changes. A writer that does not answer has lost them, or holds up the watermark.
-      await Promise.allSettled(
-        open.map(({ key, boot }) =>
-          mesh.ask(peerOfBoot(boot), TAIL, { journal: key, type, flush: true }, FLUSH_MS),
-        ),
-      )
-      await takeWatermark(this.#parts) // The answers bring the stamps of all hosts.
-      const stamp = mesh.stamps.pass()
-      const found = await this.#onDisks(stamp)
-      if (found.stamp < stamp) throw new MeshUnavailableError('a host was recovered just now. Try again')
-      return found
-    })
+    const moment = await patiently(this.#parts, PATIENCE_MS, () => presentMoment(this.#parts, type))
     return new PastActors(this.#parts, moment, (journal) => this.#find(journal))
   }
 
@@ -57,7 +38,8 @@ export class PastSources {
     if (time > present.at + AHEAD_MS)
       throw new BadInputError(`${iso(time)} is in the future: the time of the mesh is ${iso(present.at)}`)
     const stamp = Math.min(present.stamp, stampAt(present.registry.clockSteps, Math.floor(time)))
-    const moment = await this.#patiently(() => this.#onDisks(stamp)).catch(async (error: unknown) => {
+    const onDisks = () => momentOnDisks(this.#parts, stamp)
+    const moment = await patiently(this.#parts, PATIENCE_MS, onDisks).catch(async (error: unknown) => {
       if (!(error instanceof MomentGone || error instanceof StoreUnavailable)) throw error
       const archive = await this.#opened(time)
       const { oldest = Infinity, newest = 0 } = archive ? reachOf(archive.catalog) : {}
@@ -67,23 +49,6 @@ export class PastSources {
     // All actors would count as created since.
     if (moment.registry.stamp === 0) throw new BadInputError(`the mesh did not exist yet at ${iso(time)}`)
     return new PastActors(this.#parts, moment, (journal) => this.#find(journal, time))
-  }
-
-  async #onDisks(stamp: number): Promise<Moment> {
-    return momentAt(pastOfMesh(this.#parts, await watermarkBeyond(this.#parts, stamp)), stamp)
-  }
-
-  async #patiently(find: () => Promise<Moment>): Promise<Moment> {
-    const { clock, checkOpen } = this.#parts
-    const until = clock.now() + PATIENCE_MS
-    for (const pause = new Backoff(50, 1000); ; await sleep(clock, pause.next())) {
-      checkOpen()
-      try {
-        return await find()
-      } catch (error) {
-        if (!(error instanceof MeshUnavailableError) || clock.now() >= until) throw error
-      }
-    }
   }
 
   #opened(time: number | undefined): Promise<ArchiveReader | undefined> {

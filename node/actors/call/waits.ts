@@ -53,10 +53,6 @@ export class Waits {
     return `${this.#boot} ${this.#run}.${this.#made}`
   }
 
-  get hasCalled(): boolean {
-    return this.#made > 0 || this.#leaving > 0
-  }
-
   /** Undefined if the run can continue by itself. */
   get calls(): readonly Awaited[] | undefined {
     if (this.#leaving > 0) return undefined

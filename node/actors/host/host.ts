@@ -18,7 +18,7 @@ import { Debounce, within } from '../../ports/timing.ts'
 import { mark, markOwn } from '../../scheduling/blocked-loop.ts'
 import { Activation } from '../activation/activation.ts'
 import type { Saved } from '../activation/activation-log.ts'
-import { type Activity, type ActivityDetails, IDLE, type Unfinished } from '../activation/activity.ts'
+import { type Activity, type ActivityDetails, IDLE } from '../activation/activity.ts'
 import { standingOf } from '../activation/callers.ts'
 import type { Conversion } from '../activation/converter.ts'
 import type { Jobs } from '../activation/jobs.ts'
@@ -95,8 +95,6 @@ export class Host {
   readonly #handOvers: HandOvers
   readonly #checks: ShardChecks
   readonly #scan: Debounce
-  /** True while calls from outside have to wait [drain-before-cut]. */
-  #isQuiet = false
   /** As of the last look through the registry. Before the first one, work may have had to wait. */
   #wasPaused = true
   #over = false
@@ -156,21 +154,6 @@ export class Host {
     return Math.min(this.#init.wakeUps.next, this.#waker.next, this.#init.taskQueue.places.next)
   }
 
-  /** Until {@link goOn}, holds new top-level calls. Nested calls pass, so that running ones can finish. */
-  holdCalls(): void {
-    this.#isQuiet = true
-  }
-
-  get holdsCalls(): boolean {
-    return this.#isQuiet
-  }
-
-  /** Empty if all calls here are answered, apart from those to actors that cannot start. */
-  unfinished(): readonly Unfinished[] {
-    const all = [...this.#activations.values()].map(({ jobs }) => jobs)
-    return [...all, ...this.#standIns.jobs()].flatMap((jobs) => jobs.unfinished())
-  }
-
   /** Resolves when all changes so far are written, also those that were deferred. With `type`, only those of its actors. */
   async written(type?: string): Promise<void> {
     const logs = this.#activations
@@ -179,11 +162,6 @@ export class Host {
       .map(({ log }) => log.now)
     const unwritten = logs.filter((log) => log !== undefined && log.durable < log.sequence)
     await Promise.allSettled(unwritten.map((log) => log!.whenDurable(log!.sequence)))
-  }
-
-  goOn(): void {
-    this.#isQuiet = false
-    this.registryChanged()
   }
 
   /** What the calls of the actors here are doing. */
@@ -415,7 +393,7 @@ export class Host {
   /** See {@link HostedWatchesInit.admit}. */
   async admitWatch(frame: WatchFrame): Promise<ActorEntry | string> {
     const { actor, epoch, method } = frame
-    const shard = this.#isQuiet || !isName(actor) ? undefined : this.#openShard(actor, epoch)
+    const shard = isName(actor) ? this.#openShard(actor, epoch) : undefined
     if (shard === undefined) return NOT_HERE
     const info = this.#init.types.find(typeOfActor(actor))!
     const resident = await this.withSettled(actor, (found) => found).catch(reasonOf)
@@ -608,7 +586,6 @@ export class Host {
     if (shard.owner !== boot || shard.epoch > epoch) return MOVED
     if (this.#waitsForItself(frame, shard, awake)) return errorAnswer(leavesWithCaller(key))
     if (awake === undefined && !this.#residents.isOpen(shard)) return MOVED
-    if (this.#isQuiet && id.path === '' && !frame.transaction) return 'hold'
     const standing = standingOf(registry, id.caller)
     if (standing === 'unknown') return 'hold' // this copy of the registry is behind, or the caller has left for good
     if (standing === 'over') return callerGone(frame, this.#seen.has(id) ? 'unknown' : 'no')

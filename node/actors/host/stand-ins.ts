@@ -63,13 +63,12 @@ export class StandIns {
   }
 
   get count(): number {
-    return this.jobs().length
+    return [...this.#all.values()].flat().length
   }
 
-  /** The calls of the stand-ins of one actor, or of all. */
-  jobs(actor?: ActorKey): readonly Jobs[] {
-    const all = actor === undefined ? [...this.#all.values()].flat() : (this.#all.get(actor) ?? [])
-    return all.map(({ jobs }) => jobs)
+  /** The calls of the stand-ins of one actor. */
+  jobs(actor: ActorKey): readonly Jobs[] {
+    return (this.#all.get(actor) ?? []).map(({ jobs }) => jobs)
   }
 
   /** The running reads of the app's classes. */

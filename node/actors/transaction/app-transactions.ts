@@ -10,7 +10,7 @@ import { checkDefined, checkNames } from '../../api/option-names.ts'
 import { running } from '../../api/running-call.ts'
 import type { TransactionOptions, TransactionWork } from '../../api/transactions.ts'
 import { checkHost } from '../../driver/rights.ts'
-import { sleep, within } from '../../ports/timing.ts'
+import { within } from '../../ports/timing.ts'
 import { timeoutOf } from '../call/client.ts'
 import { hashOf, keyOf } from '../call/keys.ts'
 import { checkedOptions } from '../call/ref.ts'
@@ -24,9 +24,6 @@ import { isWriter, Voting } from './voting.ts'
 
 /** As long as an actor remembers a key, with room for clocks that differ. */
 const RECEIPT_MS = (24 * 60 + 5) * 60_000
-
-/** How often a transaction that waits for a backup looks whether it may begin. */
-const HELD_MS = 10
 
 type Send = readonly [to: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array]
 type Returned = { readonly value: unknown }
@@ -80,11 +77,8 @@ export class AppTransactions {
   /** A peer that leaves waits for these. */
   readonly open = new Set<Transaction>()
   readonly #coordinator: Coordinator
-  readonly #isHeld: () => boolean
 
-  /** `isHeld`: a backup holds new calls. Those of a transaction pass, so it has to wait before its first one. */
-  constructor(coordinator: Coordinator, isHeld: () => boolean) {
-    this.#isHeld = isHeld
+  constructor(coordinator: Coordinator) {
     this.#coordinator = coordinator
   }
 
@@ -141,7 +135,6 @@ export class AppTransactions {
     commit: Committer,
   ): Promise<unknown> {
     const { clock } = this.#coordinator.init
-    while (this.#isHeld() && !transaction.calls.failure && clock.now() < deadline) await sleep(clock, HELD_MS) // [drain-before-cut]
     for (;;) {
       const { calls } = transaction
       const returned = calls.failure ? undefined : this.#perform(transaction, work, receipt, isKeyed)

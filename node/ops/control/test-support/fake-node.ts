@@ -312,7 +312,7 @@ export class FakeNode implements MeshNode {
   }
   async backup(file: string): Promise<BackupOutcome> {
     this.asked.push(`backup ${file}`)
-    return { file, at: 0, actors: 2, bytes: 1000, busy: [] }
+    return { file, at: 0, actors: 2, bytes: 1000 }
   }
   async verifyArchive() {
     this.asked.push('verify the archive')

@@ -1,0 +1,95 @@
+// Finds the moment that is the present, for a backup or for a restore of actors. Every stamp is a consistent cut (ADR 0076),
+// so no host pauses. Only the choice of the stamp needs care.
+//
+// - [present-has-answered-calls] The moment has every call that was answered before the search began. So the hosts first
+//   write what relaxed checkpoints have deferred, and the stamp is taken after their answers, which carry their clocks.
+
+import { anything, object, optional, text } from '../../../checkpoint/shapes.ts'
+import { reasonOf } from '../../../checkpoint/store/errors.ts'
+import { type PeerId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
+import { knownNames } from '../../../mesh/peer-names.ts'
+import type { RegistryState } from '../../../mesh/registry/types.ts'
+import { MeshUnavailableError } from '../../api/errors.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
+import { Backoff, sleep } from '../../ports/timing.ts'
+import { type Moment, MomentGone, momentAt, pastOfMesh } from '../archive/moment.ts'
+import { takeWatermark, watermarkBeyond } from '../archive/watermark.ts'
+import type { RuntimeParts } from '../host/runtime-parts.ts'
+import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
+
+const FLUSH_MS = 3000
+
+/** Is answered when all changes so far are durable: those of one type, or of all. */
+const FLUSH = requestType(
+  'flush',
+  object<{ type?: string | undefined }>({ type: optional(text()) }),
+  anything,
+)
+
+export function serveFlushes({ mesh, hosting }: RuntimeParts): void {
+  mesh.answer(FLUSH, async ({ type }) => {
+    const { host } = hosting()
+    // A backup has the dead letters from their last snapshot on, which may still have those of a deleted actor [backup-omits-deleted].
+    const letters = type === undefined ? host.awake(DEAD_LETTERS) : undefined
+    if (letters?.isLeaving === false) letters.live?.log.writeSnapshot().catch(() => {})
+    await host.written(type)
+    return true
+  })
+}
+
+/**
+ * With `type`, only the calls of that type are certain to be in the moment. All that this peer requests afterwards is
+ * beyond the moment. Rejects with MESH_UNAVAILABLE, which is worth another try.
+ */
+export async function presentMoment(parts: RuntimeParts, type?: string): Promise<Moment> {
+  const { mesh } = parts
+  await mesh.catchUp()
+  const flush = (peer: PeerId) =>
+    mesh.ask(peer, FLUSH, { type }, FLUSH_MS).catch((cause: unknown) => {
+      throw new MeshUnavailableError(
+        `the last changes at ${knownNames(mesh)(peer)} may not be stored (${reasonOf(cause)}). Try again when "mesh status" has no warnings`,
+        { cause },
+      )
+    })
+  await Promise.all(ownersIn(mesh.registry!, type).map(flush)) // [present-has-answered-calls]
+  await takeWatermark(parts) // The answers bring the stamps of all writers.
+  const stamp = mesh.stamps.pass()
+  const moment = await momentOnDisks(parts, stamp).catch((cause: unknown) => {
+    throw cause instanceof MomentGone
+      ? new MeshUnavailableError(`${cause.message}. Try again`, { cause })
+      : cause
+  })
+  if (moment.stamp < stamp) throw new MeshUnavailableError('a host was recovered just now. Try again')
+  return moment
+}
+
+/** The moment at that stamp, or shortly before it, from the logs that the peers use or retain. Rejects with MESH_UNAVAILABLE or MomentGone. */
+export async function momentOnDisks(parts: RuntimeParts, stamp: number): Promise<Moment> {
+  return momentAt(pastOfMesh(parts, await watermarkBeyond(parts, stamp)), stamp)
+}
+
+/** Repeats `find` while the mesh is unavailable, as it is until a lost host is recovered. */
+export async function patiently(
+  { clock, checkOpen }: RuntimeParts,
+  patienceMs: number,
+  find: () => Promise<Moment>,
+): Promise<Moment> {
+  const until = clock.now() + patienceMs
+  for (const pause = new Backoff(50, 1000); ; await sleep(clock, pause.next())) {
+    checkOpen()
+    try {
+      return await find()
+    } catch (error) {
+      if (!(error instanceof MeshUnavailableError) || clock.now() >= until) throw error
+    }
+  }
+}
+
+/** Not the writers of open journals, because a change can be deferred while its host is between two journals. */
+function ownersIn({ shards, boots }: RegistryState, type: string | undefined): readonly PeerId[] {
+  const owners = new Set<PeerId>()
+  for (const { key, owner } of shards.values())
+    if (owner && boots.get(owner)?.status === 'live' && (type === undefined || typeOfActor(key) === type))
+      owners.add(peerOfBoot(owner))
+  return [...owners]
+}
