@@ -1,66 +1,50 @@
-// An app that runs unchanged on every release.
+// The app of rolling.test.ts.
 
 import { strict as assert } from 'node:assert'
-import type * as Present from '../../node/index.ts'
+import { Actor, type MeshNode } from '../../node/index.ts'
 
-export type Release = typeof Present
-type MeshNode = Present.MeshNode
-
-/** What to import for each release. None is published yet, so this source tree plays both parts. */
-const MODULES = { previous: '../../node/index.ts', present: '../../node/index.ts' }
-export type ReleaseName = keyof typeof MODULES
-
-export const load = (release: ReleaseName): Promise<Release> => import(MODULES[release])
-
-export function classesOf({ Actor }: Release) {
-  class List extends Actor<{ ids: string[] }> {
-    override state = { ids: [] as string[] }
-    add(id: string): number {
-      return this.state.ids.push(id)
-    }
-    all(): string[] {
-      return this.state.ids
-    }
+class List extends Actor<{ ids: string[] }> {
+  override state = { ids: [] as string[] }
+  add(id: string): number {
+    return this.state.ids.push(id)
   }
-
-  /** Each entry also goes to two lists: by a nested call, and by a send. */
-  class Ledger extends Actor<{ ids: string[] }> {
-    override state = { ids: [] as string[] }
-    async add(id: string): Promise<void> {
-      this.state.ids.push(id)
-      await this.context.actor(List, `called-${this.context.name}`).add(id)
-      await this.context.actor(List, `sent-${this.context.name}`).send.add(id)
-    }
-    all(): string[] {
-      return this.state.ids
-    }
+  all(): string[] {
+    return this.state.ids
   }
-
-  class Box extends Actor<{ value: unknown; rings: number }> {
-    override state = { value: undefined as unknown, rings: 0 }
-    put(value: unknown): void {
-      this.state.value = value
-    }
-    get(): unknown {
-      return this.state.value
-    }
-    ringIn(afterMs: number): void {
-      this.schedule.after(afterMs, this.ring)
-    }
-    ring(): void {
-      this.state.rings++
-    }
-    rings(): number {
-      return this.state.rings
-    }
-    fail(): never {
-      throw Object.assign(new RangeError('too much'), { limit: 3 })
-    }
-  }
-  return { List, Ledger, Box }
 }
 
-export const VALUE = {
+/** Each entry also goes to two lists: by a nested call, and by a send. */
+class Ledger extends Actor<{ ids: string[] }> {
+  override state = { ids: [] as string[] }
+  async add(id: string): Promise<void> {
+    this.state.ids.push(id)
+    await this.context.actor(List, `called-${this.context.name}`).add(id)
+    await this.context.actor(List, `sent-${this.context.name}`).send.add(id)
+  }
+  all(): string[] {
+    return this.state.ids
+  }
+}
+
+class Box extends Actor<{ value: unknown; rings: number }> {
+  override state = { value: undefined as unknown, rings: 0 }
+  put(value: unknown): void {
+    this.state.value = value
+  }
+  get(): unknown {
+    return this.state.value
+  }
+  ring(): void {
+    this.state.rings++
+  }
+  fail(): never {
+    throw Object.assign(new RangeError('too much'), { limit: 3 })
+  }
+}
+
+export const actors = { List, Ledger, Box }
+
+const VALUE = {
   map: new Map([['a', [1, 2]]]),
   set: new Set(['x']),
   when: new Date(86_400_000),

@@ -3,7 +3,6 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import type { NodeOptions } from '../../node/index.ts'
-import type { ReleaseName } from './app.ts'
 import type { Peer } from './peer.ts'
 
 interface Answer {
@@ -13,7 +12,6 @@ interface Answer {
 }
 
 export class PeerProcess {
-  readonly release: ReleaseName
   /** Resolves when `createNode` has. Rejects with the output of a process that ends before. */
   readonly started: Promise<unknown>
   readonly #child: ChildProcess
@@ -21,17 +19,16 @@ export class PeerProcess {
   readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>()
   #output = ''
 
-  constructor(release: ReleaseName, options: NodeOptions) {
-    this.release = release
+  constructor(options: NodeOptions) {
     const program = new URL('./peer.ts', import.meta.url)
-    this.#child = fork(program, [release, JSON.stringify(options)], { silent: true, execArgv: [] })
+    this.#child = fork(program, [JSON.stringify(options)], { silent: true, execArgv: [] })
     for (const stream of [this.#child.stdout!, this.#child.stderr!])
       stream.on('data', (text: Buffer) => {
         this.#output += text
       })
     this.#child.on('message', ({ id, result, error }: Answer) => {
       if (error === undefined) this.#waiting.get(id)?.resolve(result)
-      else this.#waiting.get(id)?.reject(new Error(`${options.name} (${release}): ${error}`))
+      else this.#waiting.get(id)?.reject(new Error(`${options.name}: ${error}`))
     })
     this.#ended = once(this.#child, 'close').then(() => {
       for (const { reject } of this.#waiting.values())

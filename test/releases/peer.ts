@@ -1,12 +1,12 @@
-// A peer of any release in a process of its own, which also makes calls. Its parent calls the methods of `peer`.
+// A peer in a process of its own, which also makes calls. Its parent calls the methods of `peer`.
 //
-//     peer.ts <release> <options of createNode, as JSON>
+//     peer.ts <options of createNode, as JSON>
 
 import { flushCompileCache } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pino } from 'pino'
-import type { NodeOptions } from '../../node/index.ts'
-import { classesOf, exercise, load, type ReleaseName } from './app.ts'
+import { createNode, type NodeOptions } from '../../node/index.ts'
+import { actors, exercise } from './app.ts'
 
 export interface Call {
   readonly ledger: string
@@ -19,11 +19,10 @@ export interface Call {
 
 const PAUSE_MS = 250
 
-const release = await load(process.argv[2] as ReleaseName)
-const node = await release.createNode({
+const node = await createNode({
   settings: { busyTimeoutMs: 0 }, // a frozen process stands for a lost machine
-  ...(JSON.parse(process.argv[3]!) as NodeOptions),
-  actors: classesOf(release),
+  ...(JSON.parse(process.argv[2]!) as NodeOptions),
+  actors,
   logger: pino({ level: 'warn' }),
 })
 flushCompileCache() // Node.js does this only when a process ends by itself.

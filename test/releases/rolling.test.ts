@@ -1,4 +1,4 @@
-// The previous release beside the present one, as real processes: an upgrade under load, peer by peer, and back.
+// A deployment with real processes: under load, one peer after the other leaves or is lost, and returns.
 
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ALWAYS_ANSWERED_MS } from '../../testnet/bounds.ts'
 import { isWhole } from '../../testnet/view.ts'
-import type { ReleaseName } from './app.ts'
 import type { Call } from './peer.ts'
 import { PeerProcess } from './peer-process.ts'
 
@@ -32,9 +31,9 @@ class Mesh {
     })
   }
 
-  async start(name: string, release: ReleaseName, addresses: readonly string[] = []): Promise<PeerProcess> {
+  async start(name: string, addresses: readonly string[] = []): Promise<PeerProcess> {
     const dataDir = join(this.directory, name)
-    const peer = new PeerProcess(release, { dataDir, name, secret: this.secret, join: addresses, keep: true })
+    const peer = new PeerProcess({ dataDir, name, secret: this.secret, join: addresses, keep: true })
     this.peers.set(name, peer)
     await peer.started
     return peer
@@ -59,7 +58,7 @@ class Mesh {
   }
 
   /** A peer that is lost falls silent, as its machine would, until the others have replaced it. */
-  async replace(name: string, release: ReleaseName, how: 'leaves' | 'is lost'): Promise<void> {
+  async replace(name: string, how: 'leaves' | 'is lost'): Promise<void> {
     const old = this.peers.get(name)!
     await this.endCalls(old)
     if (how === 'leaves') expect(await old.ask('leave')).toMatchObject({ handedOver: true })
@@ -73,30 +72,30 @@ class Mesh {
       }).finally(() => old.kill())
     }
     await old.kill()
-    const peer = await this.start(name, release)
+    const peer = await this.start(name)
     await this.whole()
     await peer.ask('startCalls', LEDGERS)
   }
 
-  /** Every peer uses an actor at a host of each release. */
+  /** Every peer uses an actor at each of two hosts. */
   async exercise(): Promise<void> {
     const { actors } = await this.peers.get('a')!.ask('actors')
     const boxes = actors.filter(({ type, name }) => type === 'Box' && name.startsWith('box'))
-    const byRelease = Map.groupBy(boxes, ({ peer }) => this.peers.get(peer?.name ?? '')?.release)
-    const runs = [...byRelease.values()].flatMap(([box]) =>
-      [...this.peers.values()].map((peer) => peer.ask('exercise', box!.name)),
-    )
+    const byHost = Map.groupBy(boxes, ({ peer }) => peer?.name)
+    const runs = [...byHost.values()]
+      .slice(0, 2)
+      .flatMap(([box]) => [...this.peers.values()].map((peer) => peer.ask('exercise', box!.name)))
     await Promise.all(runs)
   }
 }
 
-test('an upgrade under load, and back: no call is lost, and none waits longer than in a failover', async ({
+test('a rolling restart under load: no call is lost, and none waits longer than in a failover', async ({
   annotate,
 }) => {
   const mesh = new Mesh()
-  const first = await mesh.start('a', 'previous')
+  const first = await mesh.start('a')
   const { addresses } = (await first.ask('see')).members[0]!
-  await Promise.all(NAMES.slice(1).map((name) => mesh.start(name, 'previous', addresses)))
+  await Promise.all(NAMES.slice(1).map((name) => mesh.start(name, addresses)))
   await mesh.whole()
   for (let n = 0; n < 8; n++) await first.ask('call', 'Box', `box-${n}`, 'ring')
   for (const ledger of LEDGERS) {
@@ -106,24 +105,20 @@ test('an upgrade under load, and back: no call is lost, and none waits longer th
   for (const peer of mesh.peers.values()) await peer.ask('startCalls', LEDGERS)
 
   const steps: { how: string; text: string; from: number; to: number }[] = []
-  const replace = async (name: string, release: ReleaseName, how: 'leaves' | 'is lost'): Promise<void> => {
+  const replace = async (name: string, how: 'leaves' | 'is lost'): Promise<void> => {
     const from = Date.now()
-    await mesh.replace(name, release, how)
-    steps.push({ how, text: `${name} ${how}, and returns as ${release}`, from, to: Date.now() })
+    await mesh.replace(name, how)
+    steps.push({ how, text: `${name} ${how}`, from, to: Date.now() })
   }
   const backup = () => mesh.peers.get('a')!.ask('backup', join(mesh.directory, 'backup'))
 
-  await replace('a', 'present', 'leaves')
-  await replace('b', 'present', 'leaves')
+  await replace('a', 'leaves')
+  await replace('b', 'leaves')
   await mesh.exercise()
-  await replace('c', 'present', 'is lost')
-  await replace('d', 'present', 'leaves')
+  await replace('c', 'is lost')
+  await replace('d', 'leaves')
   await until(backup)
-  await replace('a', 'previous', 'is lost')
-  await replace('b', 'previous', 'leaves')
-  await mesh.exercise()
-  await replace('c', 'previous', 'leaves')
-  await replace('d', 'previous', 'leaves')
+  await replace('a', 'is lost')
   for (const peer of mesh.peers.values()) await mesh.endCalls(peer)
 
   expect(mesh.calls.filter(({ error }) => error !== undefined)).toEqual([])
@@ -136,7 +131,7 @@ test('an upgrade under load, and back: no call is lost, and none waits longer th
     expect(await all('List', `called-${ledger}`)).toEqual(ids)
     await until(async () => expect(await all('List', `sent-${ledger}`)).toEqual(ids))
   }
-  expect(mesh.warnings.filter((text) => /^(BAD_MESSAGE|GARBAGE|INCOMPATIBLE)/.test(text))).toEqual([])
+  expect(mesh.warnings.filter((text) => /^(BAD_MESSAGE|GARBAGE)/.test(text))).toEqual([])
 
   const waits = steps.map(({ how, text, from, to }) => {
     const during = mesh.calls.filter(({ at }) => at >= from && at < to)
