@@ -302,14 +302,27 @@ test.each([1, 2, 3])(
   'seed %d: a new owner that had no actors writes to live replicas only, so its loss is survived at once',
   async (seed) => {
     const busy = nameOf(4)
-    const at = await meshOf(7, { seed, settings: { rebalanceMoves: 0 } })
+    let allHaveTheClass = false
+    const at = await meshOf(7, {
+      seed,
+      settings: { rebalanceMoves: 0 },
+      describe: (id) => (allHaveTheClass || id === busy ? {} : { types: [] }),
+    })
     const names = Array.from({ length: 40 }, (_, n) => `no ${n}`)
     const { driver } = at.mesh.peers.get(busy)!
-    for (const name of names) {
-      await at.mesh.await(driver.command({ kind: 'shard', actor: at.key(name), owner: driver.boot }))
-      await at.call(busy, name, 'add', 'first')
-      expect(at.owner(name)).toBe(busy)
+    // The shards are placed while only `busy` can own them.
+    for (const name of names)
+      await at.mesh.await(driver.command({ kind: 'shard', actor: at.key(name), owner: null }))
+    allHaveTheClass = true
+    for (const id of at.others(busy)) {
+      const boot = at.boot(id)
+      at.mesh.kill(id)
+      await at.mesh.start(id)
+      await at.recovered(boot)
     }
+    await at.mesh.clock.run(10_000)
+    for (const name of names) await at.call(busy, name, 'add', 'first')
+    expect(new Set(names.map((name) => at.owner(name)))).toEqual(new Set([busy]))
     await at.mesh.clock.run(1000)
     const lost = at.boot(busy)
     at.mesh.kill(busy)
