@@ -40,7 +40,7 @@ async function measure(): Promise<void> {
       )
     }
   } finally {
-    await node.close()
+    await node.leave()
     rmSync(dataDir, { recursive: true, force: true })
   }
 }

@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { pino } from 'pino'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { CLOSE } from '../node/api/close.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions } from '../node/index.ts'
 import { cli, fakeNode, tempDir } from './test-support/run-cli.ts'
 
@@ -32,7 +33,7 @@ async function start(options: Partial<NodeOptions>) {
     keep: true,
     ...options,
   })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   const metricsUrl = (): string => lines.map((line) => JSON.parse(line).url).find(Boolean)
   return {
     node,
@@ -76,7 +77,7 @@ test('every peer shows the newest moment, and a verification names a missing obj
     /^timeline 1 of mesh \w{8}: \d+ objects, .+\n {2}moments +from \S+ to \S+\n\S+ is sound\n$/,
   )
 
-  await Promise.all([first.node.close(), second.node.close()])
+  await Promise.all([first.node[CLOSE](), second.node[CLOSE]()])
   const log = readdirSync(join(archive, '1/logs'))[0]!
   rmSync(join(archive, '1/logs', log), { recursive: true })
   const damaged = await cli(['archive', 'verify', archive])
@@ -90,7 +91,7 @@ test('a restore says which moment it got, and its advice for taking the archive 
   const between = await addArchived(origin.node)
   await sleep(5)
   await addArchived(origin.node)
-  await origin.node.close()
+  await origin.node[CLOSE]()
 
   const dataDir = tempDir()
   const restored = await cli(['restore', archive, '--at', iso(between), '--data-dir', dataDir], {
@@ -153,7 +154,7 @@ test('a store that refuses is reported, the peer stays ready, and no credential 
   })
   const url = await bucketAt(store)
   const founder = await start({})
-  await founder.node.close()
+  await founder.node[CLOSE]()
   const { dataDir } = founder.node
   const { node, mesh, log, get } = await start({ dataDir, archive: { url, credentials }, metrics: '0' })
   await vi.waitFor(() => expect(log()).toMatch(/ARCHIVE_BEHIND.+it refuses the credentials/), PATIENCE_MS)
@@ -192,7 +193,7 @@ test('a peer shows its archive before the store has answered', async () => {
   const store = createServer(() => {})
   const url = await bucketAt(store)
   const { node } = await start({})
-  await node.close()
+  await node[CLOSE]()
   const credentials = { accessKeyId: 'a', secretAccessKey: 'b' }
   const { mesh } = await start({ dataDir: node.dataDir, archive: { url, credentials } })
   expect(unwrapped((await mesh('status')).out)).toContain(`archive ${url} newest none known yet`)

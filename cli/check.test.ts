@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { rewriteBackup } from '../node/actors/backup/test-support/rewrite.ts'
 import type { CheckReport } from '../node/actors/check/findings.ts'
+import { CLOSE } from '../node/api/close.ts'
 import { Actor, createNode, index, type NodeOptions, unique, type Workflow } from '../node/index.ts'
 import { cli, tempDir } from './test-support/run-cli.ts'
 
@@ -46,7 +47,7 @@ function moduleWith(source: string): string {
 async function stage(options: Partial<NodeOptions> = {}) {
   const dataDir = tempDir()
   const node = await createNode({ dataDir, actors: { Account }, control: true, keep: true, ...options })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   await node.actor(Account, 'ada', 'gold').set('ada@example.com', 36)
   await node.actor(Account, 'bob').set('Bob@example.com', 17)
   await node.actor(Account, 'bob2').set('bob@example.com', 52)
@@ -295,7 +296,7 @@ test('a backup needs no node, is compared with --old, and shows a migration that
   const { node, check, mesh } = await stage()
   const file = join(tempDir(), 'monday.mesh')
   await node.backup(file)
-  await node.close()
+  await node[CLOSE]()
   const next = account('static version = 1; static migrate = (state) => ({ ...state, age: state.age + 1 })')
   expect(statusesOf(await check(next, '--backup', file))[1]).toBe('Account.indexes.byAge unknown 0 0')
   const old = moduleWith(account('', 'former: index(() => false)'))
@@ -336,7 +337,7 @@ test('it is too early for a higher version while the last one is rolled out', as
     keep: true,
     invite: await node.invite(),
   })
-  onTestFinished(() => next.close())
+  onTestFinished(() => next[CLOSE]())
   await next.call('Account', 'ada', 'greet', [])
   const version = (n: number) => account(`static version = ${n}; static migrate = (state) => state`)
   expect(linesOf(await check(version(2)))).toEqual(like(/^migration Account -: .*version 1 has not ended/))
@@ -353,7 +354,7 @@ test('a peer without the class does not pass its indexes off as new', async () =
     keep: true,
     invite: await node.invite(),
   })
-  onTestFinished(() => other.close())
+  onTestFinished(() => other[CLOSE]())
   const argv = ['check', moduleWith(account()), '--data-dir', dataDir]
   expect(await cli(argv)).toMatchObject({ code: 2, err: expect.stringContaining('no class of Account') })
   expect((await cli([...argv, '--old', argv[1]!])).code).toBe(0)

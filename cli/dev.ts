@@ -6,6 +6,7 @@ import { whyNotImported } from '../node/actors/type/actors-module.ts'
 import { AppPeer } from '../node/adapters/app-peer.ts'
 import { AppSource } from '../node/adapters/app-source.ts'
 import { LEAVE_TIMEOUT_MS } from '../node/adapters/environment.ts'
+import { CLOSE } from '../node/api/close.ts'
 import { listenAt, placeOf } from '../node/net/http/http-listening.ts'
 import { refuseForeignHosts } from '../node/net/http/own-hosts.ts'
 import { servePage } from '../node/web/http/page.ts'
@@ -57,7 +58,7 @@ export const devCommand: CommandSpec = {
       log.info(`running ${Object.keys(app.actors).join(', ')}; save a file to load it, Ctrl-C stops`)
       return await untilStopped(peer.node, io, log)
     } finally {
-      await peer.node.close()
+      await peer.node[CLOSE]()
       server.close().closeAllConnections()
     }
   },

@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../node/api/close.ts'
 import { Actor, createNode, type NodeOptions, unique } from '../node/index.ts'
 import { cli, fakeNode, tempDir } from './test-support/run-cli.ts'
 
@@ -34,7 +35,7 @@ async function stage(options: Partial<NodeOptions> = {}) {
   const dataDir = options.dataDir ?? tempDir()
   const logger = { debug() {}, info() {}, warn() {}, error() {}, fatal() {} }
   const node = await createNode({ actors: { Account }, control: true, logger, ...options, dataDir })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   const mesh = (line: string, input = '') => cli(line.split(' '), { env: { MESH_DATA_DIR: dataDir }, input })
   return { node, mesh, dataDir }
 }
@@ -95,7 +96,7 @@ test('the last line of a name counts, a later line can free a value, and a bad l
 test('an actor whose migration throws is repaired with a line of the old or the new version', async () => {
   const first = await stage()
   for (const name of ['ada', 'bob']) await first.node.actor(Account, name).set(`${name}@x`, null)
-  await first.node.close()
+  await first.node[CLOSE]()
   class Next extends Account {
     static readonly version = 1
     static migrate = (state: State) => ({ ...state, data: (state.data as string).toUpperCase() })

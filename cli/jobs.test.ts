@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../node/api/close.ts'
 import { Actor, createNode } from '../node/index.ts'
 import { cli, fakeNode, tempDir } from './test-support/run-cli.ts'
 
@@ -13,7 +14,7 @@ test('jobs lists them, runs one, and shows how that has ended', async () => {
   const dataDir = tempDir()
   const jobs = { leap: { cron: '0 3 29 2 *', timeZone: 'UTC', actor: 'Reports', method: 'make' } }
   const node = await createNode({ dataDir, actors: { Reports }, jobs, control: true })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   const mesh = (line: string) => cli(line.split(' '), { env: { MESH_DATA_DIR: dataDir } })
   const listed = async () => (await mesh('jobs')).out
   expect(await listed()).toMatch(

@@ -3,6 +3,7 @@
 import { chmodSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { CLOSE } from '../node/api/close.ts'
 import type { NodeOptions } from '../node/api/node.ts'
 import { FAKE_MEMBERS, FakeNode } from '../node/ops/control/test-support/fake-node.ts'
 import { type CliRun, type CliSetup, cli, startCli, tempDir } from './test-support/run-cli.ts'
@@ -90,7 +91,7 @@ test('flags become options', async () => {
     control: true,
   })
   expect('invite' in options).toBe(false)
-  await node.close()
+  await node[CLOSE]()
   expect(await run.exit).toBe(0)
 })
 
@@ -101,14 +102,14 @@ test('at a terminal it says who it is and how to add a peer', async () => {
   expect(run.out()).toContain('address  127.0.0.1:4001\n')
   expect(run.out()).toContain(`run "mesh members invite --data-dir ${node.dataDir}"`)
   expect(run.out()).toContain('listens on this machine only')
-  await node.close()
+  await node[CLOSE]()
 })
 
 test('a warning of the node is printed as it is told', async () => {
   const { run, node } = await started()
   node.emit('warning', { code: 'ACTORS_WAIT', text: 'actors of shop-2 wait' })
   expect(run.out().match(/warning: .*/g)).toEqual(['warning: actors of shop-2 wait'])
-  await node.close()
+  await node[CLOSE]()
 })
 
 test('messages of the node have their reason, and the place in the app', async () => {
@@ -119,14 +120,14 @@ test('messages of the node have their reason, and the place in the app', async (
   expect(run.out()).toContain(
     'warning: Cart/ada: nobody caught an error of this actor: n is undefined (at Cart.add (file:///app/cart.js:9:11))\n',
   )
-  await node.close()
+  await node[CLOSE]()
 })
 
 test('no invite is written to a log', async () => {
   const plain = await started()
   expect(plain.run.out()).not.toContain('mesh2-fake-invite')
   expect(plain.run.out()).toContain('mesh members invite --data-dir')
-  await plain.node.close()
+  await plain.node[CLOSE]()
   const json = await started(['--json'], { isTty: true })
   expect(json.run.out()).not.toContain('mesh2-fake-invite')
   expect(JSON.parse(json.run.out().split('\n')[0] ?? '')).toMatchObject({
@@ -134,7 +135,7 @@ test('no invite is written to a log', async () => {
     name: 'shop-1',
     meshId: 'a1b2c3',
   })
-  await json.node.close()
+  await json.node[CLOSE]()
 })
 
 test('events are printed in words, and many recovered actors are counted', async () => {
@@ -168,7 +169,7 @@ test('events are printed in words, and many recovered actors are counted', async
   expect(lines).toContain('shop-3 (12D3KooWx) is lost: recovering its actors')
   expect(lines).toContain('this peer is the head now (term 4)')
   expect(lines).toContain('Counter/x is lost: two of three replicas are gone')
-  await node.close()
+  await node[CLOSE]()
 })
 
 test('Ctrl-C hands over and leaves if there are other peers', async () => {
@@ -199,7 +200,7 @@ test('a second Ctrl-C ends the process at once, but a signal that arrives twice 
   clock.mockReturnValue(2000)
   run.signal()
   expect(run.exits).toEqual([130])
-  await node.close()
+  await node[CLOSE]()
 })
 
 test('a failed hand-over ends with a close', async () => {

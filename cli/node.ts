@@ -6,6 +6,7 @@ import { checkAddress } from '../checkpoint/archive/address.ts'
 import { archiveIn, inviteIn, LEAVE_TIMEOUT_MS, parseBytes } from '../node/adapters/environment.ts'
 import { readKeys, readSecret } from '../node/adapters/secret-files.ts'
 import type { ArchiveOptions } from '../node/api/archive.ts'
+import { CLOSE } from '../node/api/close.ts'
 import type { MeshNode, NodeOptions } from '../node/api/node.ts'
 import { MIN_MEMORY_BYTES } from '../node/limits/memory-budget.ts'
 import { type CommandSpec, type CommonOptions, collect, type Run } from './helpers/command.ts'
@@ -178,7 +179,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
     const unlisten = run.io.onSignal(() => run.io.exit(EXIT.interrupted))
     const node = await run.services.createNode({ ...wanted, actors: {}, ...app }).finally(unlisten)
     const gateway = await serve?.(node, log.command).catch(async (error: unknown) => {
-      await node.close()
+      await node[CLOSE]()
       throw error
     })
     reportStart(run, options, node, Object.keys(app?.actors ?? {}), archive, log)

@@ -6,6 +6,7 @@ import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSyn
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { CLOSE } from '../node/api/close.ts'
 import { createNode } from '../node/index.ts'
 import { ReservedPorts } from '../node/peer/platform/reserved-ports.ts'
 import { tempDir } from './test-support/run-cli.ts'
@@ -21,7 +22,7 @@ test('whoever is killed during the restore or just after it, there is one mesh, 
   writeFileSync(secretFile, secret, { mode: 0o600 })
   const former = await createNode({ dataDir: join(root, 'former'), archive })
   await former.kv.put('greeting', 'hello')
-  await former.close()
+  await former[CLOSE]()
 
   const reserved = new ReservedPorts()
   const addresses = (await reserved.takeMany(3)).map((port) => `127.0.0.1:${port}`)
@@ -86,7 +87,7 @@ test('whoever is killed during the restore or just after it, there is one mesh, 
     host: false,
     keep: false,
   })
-  onTestFinished(() => caller.close())
+  onTestFinished(() => caller[CLOSE]())
   expect(meshes).toEqual(PEERS.map(() => caller.status().meshId))
   expect(await caller.kv.get('greeting')).toMatchObject({ value: 'hello' })
   await eventually(() => expect(readdirSync(join(archive, 'timelines'))).toEqual(['1', '2']))

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../node/api/close.ts'
 import { createNode, type MeshNode, type NodeOptions } from '../node/index.ts'
 import { Counter, soon } from '../node/net/trust/test-support/nodes.ts'
 import { measuredNodes } from '../node/ops/metrics/offer.ts'
@@ -20,7 +21,7 @@ async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
     logger,
     ...options,
   })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   return node
 }
 
@@ -48,13 +49,13 @@ test('[replicas-are-declared]: a single server outlives its scripts, which take 
   const scripts = [await start({ invite }), await start({ invite }), await start({ invite, host: false })]
   for (const script of scripts) await add(script)
   expect(await server.leave()).toMatchObject({ handedOver: true })
-  await scripts[0]!.close()
+  await scripts[0]![CLOSE]()
   server = await start({ name: 'a', dataDir: server.dataDir })
   scripts[0] = await start({ dataDir: scripts[0]!.dataDir })
   for (const script of scripts) await add(script)
   expect(withDuties(server)).toEqual(['a'])
 
-  await Promise.all([scripts[0].close(), scripts[1]!.close(), scripts[2]!.leave()])
+  await Promise.all([scripts[0][CLOSE](), scripts[1]![CLOSE](), scripts[2]!.leave()])
   expect(await add(server)).toBe(7)
   await soon(() =>
     expect(server.status()).toMatchObject({
@@ -80,7 +81,7 @@ test('[replicas-are-declared]: scripts with the settings of three servers neithe
   await c!.leave()
   for (const script of scripts) await add(script)
   expect([withDuties(a!), a!.status().registryReplicas]).toEqual([['a', 'b', 'c'], 3])
-  await Promise.all(scripts.map((script) => script.close()))
+  await Promise.all(scripts.map((script) => script[CLOSE]()))
   expect(await add(b!)).toBe(4)
 })
 
@@ -118,14 +119,14 @@ test('one machine grows to three, survives a loss, and becomes one again', async
   const b = await start({ name: 'b', listen: [join[1]!], join, invite })
   const c = await start({ name: 'c', listen: [join[2]!], join, invite })
   await succeeds(a, 'wait --for members=3,replicas-ok')
-  await a.close()
+  await a[CLOSE]()
   expect(await add(b)).toBe(2)
   a = await start({ name: 'a', dataDir: a.dataDir, listen: [join[0]!] })
   await succeeds(a, 'wait --for members=3,replicas-ok')
 
   for (const name of ['c', 'b']) await succeeds(a, `members remove ${name} --yes`)
   await Promise.all([b.closed, c.closed])
-  await a.close()
+  await a[CLOSE]()
   a = await start({ dataDir: a.dataDir })
   expect(await add(a)).toBe(3)
   await soon(() => expect(a.status()).toMatchObject({ registryReplicas: 1, warnings: [] }))

@@ -5,7 +5,8 @@
 //   node examples/checkpoint-ways.ts
 
 import { Actor, type ActorClass, type MeshNode } from 'actor-mesh'
-import { isProgram, type LocalMesh, print, startLocalMesh } from './local-mesh.ts'
+import { createTestMesh, type TestMesh } from 'actor-mesh/test'
+import { isProgram, print } from './local-mesh.ts'
 
 interface Sum {
   readonly total: number
@@ -78,39 +79,29 @@ const WAYS: readonly (readonly [string, Way])[] = [
   ['in an actor on the head', OnTheHead],
 ]
 
-/** Adds ten values, ends the host, and adds an eleventh. */
-async function through(
-  mesh: LocalMesh,
-  up: () => MeshNode,
-  [what, type]: (typeof WAYS)[number],
-): Promise<number> {
-  const process = (n: number): Promise<number> =>
-    up()
-      .actor(type as ActorClass<OnDisks>, 'one')
-      .process(n, n)
-  for (let n = 1; n <= 10; n += 1) await process(n)
-  await mesh.copied()
-  const host = await mesh.hostOf(type.name, 'one')
-  await host.close()
-  const total = await process(11)
-  print(`${what}: ${total}, after the end of ${host.name}`)
+/** Adds ten values, crashes the host, and adds an eleventh. */
+async function through(mesh: TestMesh, [what, type]: (typeof WAYS)[number]): Promise<number> {
+  const actor = mesh.actor(type as ActorClass<OnDisks>, 'one')
+  for (let n = 1; n <= 10; n += 1) await actor.process(n, n)
+  const host = mesh.hostOf(actor)
+  await mesh.crash(host)
+  const total = await actor.process(11, 11)
+  print(`${what}: ${total}, after the end of peer ${host}`)
   return total
 }
 
 export async function main(): Promise<readonly number[]> {
-  const mesh = await startLocalMesh(8, { OnDisks, OnMoreDisks, InKv, OnTheHead, SavedSums })
+  const mesh = await createTestMesh({
+    peers: 8,
+    actors: { OnDisks, OnMoreDisks, InKv, OnTheHead, SavedSums },
+  })
   try {
-    const down = new Set<MeshNode>()
-    for (const node of mesh.nodes) {
-      nodes.set(node.peerId, node)
-      void node.closed.then(() => down.add(node))
-    }
-    const up = (): MeshNode => mesh.nodes.find((node) => !down.has(node))!
+    for (const node of mesh.peers.map((peer) => mesh.peer(peer))) nodes.set(node.peerId, node)
     const totals: number[] = []
-    for (const way of WAYS) totals.push(await through(mesh, up, way))
+    for (const way of WAYS) totals.push(await through(mesh, way))
     return totals
   } finally {
-    await mesh.end()
+    await mesh.close()
   }
 }
 

@@ -20,7 +20,7 @@ function runProgram(argv: readonly string[]): Promise<string> {
 
 test('immortal-actor.ts: the eleventh value comes on top of the ten before its host stopped', async () => {
   expect(await runProgram([path('./immortal-actor.ts')])).toMatch(
-    /^10 values processed on peer-\d; peer-\d stops now\nprocessed 11, total 66, restored: true\n$/,
+    /^10 values processed on peer-\d; peer-\d is killed now\nprocessed 11, total 66, restored: true\n$/,
   )
 })
 
@@ -95,6 +95,7 @@ test('http-app.ts: a cart survives kill -9 of one of three instances', async () 
   const { invite } = JSON.parse(
     await runProgram([
       path('../bin/mesh.mjs'),
+      'members',
       'invite',
       '--uses',
       '2',

@@ -6,7 +6,8 @@
 //   mesh node --actors examples/immortal-actor.ts     to run it on peers of your own
 
 import { Actor } from 'actor-mesh'
-import { isProgram, print, startLocalMesh } from './local-mesh.ts'
+import { createTestnet } from 'actor-mesh/testnet'
+import { isProgram, print } from './local-mesh.ts'
 
 interface MyState {
   processed: number
@@ -32,25 +33,23 @@ export class ImmortalActor extends Actor<MyState> {
 }
 
 export async function main(): Promise<MyState> {
-  const mesh = await startLocalMesh(4, { ImmortalActor })
+  const net = await createTestnet(4, { actors: import.meta.url })
   try {
-    const [caller] = mesh.nodes
-    const immortal = caller!.actor(ImmortalActor, 'one')
+    const immortal = net.actor(0, ImmortalActor, 'one')
     for (let value = 1; value <= 10; value += 1) await immortal.process(value)
 
-    const host = await mesh.hostOf('ImmortalActor', 'one')
-    print(`10 values processed on ${host.name}; ${host.name} stops now`)
-    await host.close()
+    const host = await net.hostOf('ImmortalActor', 'one')
+    print(`10 values processed on peer-${host}; peer-${host} is killed now`)
+    await net.kill(host)
 
-    // The caller may have been the host: then any other peer calls on.
-    const survivor = mesh.nodes.find((node) => node !== host)!
-    const again = survivor.actor(ImmortalActor, 'one')
+    // The caller may have been the host: then another peer calls on.
+    const again = net.actor(host === 0 ? 1 : 0, ImmortalActor, 'one')
     const result = await again.process(11)
     const { restored } = await again.story()
     print(`processed ${result.processed}, total ${result.total}, restored: ${restored}`)
     return result
   } finally {
-    await mesh.end()
+    await net.close()
   }
 }
 

@@ -63,7 +63,7 @@ async function underFaults(tools: Tools): Promise<void> {
     host: false,
     keep: false,
   })
-  tools.teardown(() => node.close())
+  tools.teardown(() => node.leave())
   const { names, stop } = startLoad(node)
   const grown = async (): Promise<void> => {
     const { length } = await table().catch(() => []) // The consumer makes the table.

@@ -136,7 +136,7 @@ export async function main(): Promise<{
     print(`without any of it: ${here.join(' ')}`)
     return { origin: origin ?? [], here }
   } finally {
-    await mesh.end()
+    await mesh.close()
   }
 }
 

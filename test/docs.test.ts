@@ -78,8 +78,8 @@ test('docs/README.md lists every document for users, and so do the sidebar and l
 
 test('the site has pages for linked examples, and none of the marks for tests', () => {
   const pages = sitePages(ROOT)
-  expect(pages.get('guide/lifecycle.md')).toContain('/source/examples/local-mesh-ts.md)')
-  expect(pages.get('source/examples/local-mesh-ts.md')).toContain(read('examples/local-mesh.ts'))
+  expect(pages.get('guide/lifecycle.md')).toContain('/source/examples/immortal-actor-ts.md)')
+  expect(pages.get('source/examples/immortal-actor-ts.md')).toContain(read('examples/immortal-actor.ts'))
   expect(pages.get('guide/lifecycle.md')).not.toMatch(/run=|file=/)
 })
 

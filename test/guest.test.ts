@@ -56,7 +56,7 @@ test('globals and listeners are as before when the last node has closed, also af
     await attached.leave()
     await two.actor(Clock, 'x').now()
     await two.leave()
-    await one.close()`
+    await one.leave()`
   expect(await changesBy(program)).toEqual([])
 }, 120_000)
 

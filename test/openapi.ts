@@ -38,6 +38,6 @@ try {
     if (code !== 0) process.exitCode = 1
   }
 } finally {
-  await node.close()
+  await node.leave()
   await rm(cwd, { recursive: true })
 }

@@ -77,7 +77,7 @@ test('an actor outlives kill -9 of its host, and another one runs in a worker', 
       const call = (...what) => net.call((host + 1) % 3, ...what)
       console.log(JSON.stringify([await call('Notes', 'a', 'all'), await call('Apart', 'a', 'where'), await call('Apart', 'a', 'ask')]))
     } finally {
-      await net.end()
+      await net.close()
     }`)
   expect(printed).toEqual([texts, 'worker', true])
 })
@@ -97,7 +97,7 @@ test('all entries share their classes, and a node finds its web page', async () 
       error: [error instanceof MeshError, error.constructor.name],
       page: await Promise.all(files.map(async (file) => (await fetch(node.dashboard + file)).status)),
     }))
-    await node.close()`)
+    await node.leave()`)
   expect(printed).toEqual({ required: true, error: [true, 'ActorError'], page: [200, 200, 200, 200] })
 })
 

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../node/api/close.ts'
 import { Actor, createNode } from '../node/index.ts'
 import { SecondPeer, values } from './second-peer.ts'
 
@@ -19,7 +20,7 @@ test('a peer that was written from the documentation joins, reads the registry, 
   const dataDir = mkdtempSync(join(tmpdir(), 'second-peer-'))
   const node = await createNode({ dataDir, actors: { Counter } })
   onTestFinished(async () => {
-    await node.close()
+    await node[CLOSE]()
     rmSync(dataDir, { recursive: true, force: true })
   })
   await node.actor(Counter, 'visits').add(5)

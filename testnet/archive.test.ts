@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pino } from 'pino'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { hasSeaweed, startSeaweed } from '../checkpoint/archive/test-support/seaweed.ts'
+import { CLOSE } from '../node/api/close.ts'
 import { createNode, restoreBackup, verifyArchive } from '../node/index.ts'
 import { ControlClient } from '../node/ops/control/client.ts'
 import { seededRandom } from './random.ts'
@@ -110,7 +111,7 @@ test.skipIf(!hasSeaweed)(
         encryption,
         logger: pino({ level: 'silent' }),
       })
-      onTestFinished(() => node.close())
+      onTestFinished(() => node[CLOSE]())
       const paid = await vi.waitFor(async () => {
         const all = await node.transaction(() =>
           Promise.all(NAMES.map((name) => node.actor(Account, name).look())),
@@ -118,7 +119,7 @@ test.skipIf(!hasSeaweed)(
         expect(all.reduce((sum, { balance }) => sum + balance, 0)).toBe(OPENING * NAMES.length)
         return all.flatMap((account) => account.paid)
       }, 20_000)
-      await node.close()
+      await node[CLOSE]()
       const present = new Set(paid)
       expect(paid).toHaveLength(present.size)
       // A stamp is a whole millisecond, and a watermark moves the clock on by one.

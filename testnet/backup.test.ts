@@ -51,7 +51,7 @@ test('a backup under load and a restore elsewhere keep all the money of the bank
 
   const dir = join(net.dir, 'elsewhere')
   await restoreBackup(file, join(dir, 'peer-0'))
-  await Promise.all(Array.from({ length: PEERS }, (_, index) => net.stop(index)))
+  await Promise.all(Array.from({ length: PEERS }, (_, index) => net.peer(index).stop('close')))
   const again = await createTestnet(PEERS, { teardown: onTestFinished, actors, dir })
   let ends: readonly Recorded[] = []
   await again.waitUntil('everything has arrived', async () => {

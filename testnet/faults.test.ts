@@ -4,6 +4,7 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../node/api/close.ts'
 import { createNode } from '../node/index.ts'
 import { createTestnet, type Testnet } from './testnet.ts'
 import { answering, groupOf, headIn, hostIn, isWhole, survivesHeadAndOther } from './view.ts'
@@ -112,7 +113,7 @@ test('a copy of a frozen peer does not replace it, and the original continues wh
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
   cpSync(net.peer(1).dir, dataDir, { recursive: true })
   const copy = await createNode({ dataDir, moved: true })
-  onTestFinished(() => copy.close())
+  onTestFinished(() => copy[CLOSE]())
   const warnings: string[] = []
   copy.on('warning', ({ code, text }) => warnings.push(`${code} ${text}`))
   await copy.closed
@@ -139,7 +140,7 @@ test('the whole mesh is killed at once and started again', async () => {
 test('the whole mesh is stopped gracefully and started again', async () => {
   const net = await createTestnet(3, { teardown: onTestFinished })
   await addToAll(net, 'before', running(net))
-  for (const { number } of net.peers) await net.stop(number)
+  for (const { number } of net.peers) await net.peer(number).stop('close')
   await net.startAll()
   await net.settled(60_000)
   await expectTokens(net, ['before'], 2)

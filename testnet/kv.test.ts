@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../node/api/close.ts'
 import { createNode, type KvChange } from '../node/index.ts'
 import { createTestnet } from './testnet.ts'
 
@@ -17,7 +18,7 @@ test('the host of a watched key is killed: the watcher, which runs no actors, ge
     host: false,
     keep: false,
   })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   await node.kv.put('config', { n: 0 })
   const seen: KvChange<{ n: number }>[] = []
   const watching = (async (): Promise<void> => {

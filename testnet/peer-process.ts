@@ -6,6 +6,7 @@ import { createServer } from 'node:http'
 import { flushCompileCache } from 'node:module'
 import { pino } from 'pino'
 import { importApp } from '../node/actors/type/actors-module.ts'
+import { CLOSE } from '../node/api/close.ts'
 import type { MeshNode, NodeEvents } from '../node/api/node.ts'
 import { listenAt, placeOf } from '../node/net/http/http-listening.ts'
 import { refuseForeignHosts } from '../node/net/http/own-hosts.ts'
@@ -172,7 +173,7 @@ const handlers: {
   },
   close: async () => {
     asked = true
-    await running().close()
+    await running()[CLOSE]()
     return undefined
   },
 }

@@ -134,7 +134,7 @@ export class Peer {
     this.#httpPort = await this.request('serve', { actors })
   }
 
-  /** `leave` hands actors over first; `close` keeps everything for the next start. */
+  /** @internal `leave` hands actors over first; `close` does not. Both keep the disk for the next start. */
   async stop(how: 'leave' | 'close'): Promise<LeaveOutcome | undefined> {
     if (this.#state.kind === 'stopped') return undefined
     const outcome = await this.request(how, undefined, CLOSE_MS)

@@ -56,7 +56,7 @@ test('the end kills every process, frozen ones too, and removes every file', asy
   const net = await createTestnet(3)
   const pids = net.peers.map((peer) => peer.pid as number)
   net.freeze(1)
-  await net.end()
+  await net.close()
   expect(pids.filter(isAlive)).toEqual([])
   expect(existsSync(net.dir)).toBe(false)
 })
@@ -68,7 +68,7 @@ test('TESTNET_LOGS keeps the logs of the peers after the end', async () => {
   vi.stubEnv('TESTNET_LOG_LEVEL', 'debug')
   onTestFinished(() => void vi.unstubAllEnvs())
   const net = await createTestnet(1)
-  await net.end()
+  await net.close()
   expect(readFileSync(join(kept, basename(net.dir), 'peer-0.log'), 'utf8')).toContain('"msg":"head"')
 })
 

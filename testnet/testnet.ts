@@ -107,14 +107,14 @@ interface Start {
 export async function createTestnet(size: number, options: TestnetOptions = {}): Promise<Testnet> {
   refuseOtherRuntimes()
   const net = new Testnet(size, options, await linksFor(size, options))
-  options.teardown?.(() => net.end())
+  options.teardown?.(() => net.close())
   try {
     await net.front?.listen()
     await net.startAll()
     await net.settled(60_000)
     return net
   } catch (error) {
-    await net.end()
+    await net.close()
     throw error
   }
 }
@@ -250,8 +250,6 @@ export class Testnet {
   expel = (by: number, number: number): Promise<undefined> =>
     this.peer(by).request('expel', { peer: this.peer(number).peerId ?? '' })
 
-  /** Ends a peer gracefully, as for a restart of its machine. It hands nothing over, and its disk stays. */
-  stop = async (number: number): Promise<void> => void (await this.peer(number).stop('close'))
   /** Makes a peer hand its actors over, leave, and end. */
   leave = async (number: number): Promise<void> => void (await this.peer(number).stop('leave'))
   kill = (number: number): Promise<void> => this.peer(number).kill()
@@ -422,7 +420,7 @@ export class Testnet {
   }
 
   /** Kills every process and removes every file. */
-  async end(): Promise<void> {
+  async close(): Promise<void> {
     this.#ended = true
     await Promise.all(this.peers.map((peer) => peer.kill()))
     this.#links?.end()

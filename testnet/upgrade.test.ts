@@ -37,7 +37,7 @@ test.each(PLACES)(
     }
     const whole = (): Promise<unknown> => net.waitUntil('all are up, and every actor has its copies', isUp)
     for (const { number } of net.peers) {
-      await net.stop(number)
+      await net.peer(number).stop('close')
       await whole()
     }
     await net.waitUntil('a host was killed', async (views) => {

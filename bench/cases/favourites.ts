@@ -44,7 +44,7 @@ export const favourites: Case = {
   about: 'processor time of a favourite and a count, in a Set and in a relation, at up to 100,000',
   async run(bench) {
     const node = await createNode({ dataDir: bench.directory(), actors: { Article, Favourite } })
-    bench.teardown(() => node.close())
+    bench.teardown(() => node.leave())
     const [byFan, byTo] = [node.index(Article, 'byFan'), node.index(Favourite, 'byTo')]
 
     // Each change is followed by a query, so that it pays for its rows. It is taken back, so that the size stays.

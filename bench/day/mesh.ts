@@ -59,7 +59,7 @@ export async function meshSystem(
   const invite = await hosts[0]!.run('invite')
   for (const n of SERVERS.slice(1)) await start(n, { invite })
   const node = await createNode({ dataDir: join(directory, 'caller'), invite, host: false, keep: false })
-  bench.teardown(() => node.close())
+  bench.teardown(() => node.leave())
   await ready(0)
   let failedHandOvers = 0
   return {

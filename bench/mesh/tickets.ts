@@ -2,6 +2,7 @@
 
 import { actorKey } from '../../mesh/ids.ts'
 import { shardNumberOf } from '../../mesh/registry/shard-table.ts'
+import { CLOSE } from '../../node/api/close.ts'
 import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../../node/index.ts'
 import { drive, each, type Plan } from '../harness/drive.ts'
 
@@ -57,7 +58,7 @@ export async function start({ isIndexed, ...options }: NodeOptions & { isIndexed
   node = await createNode({ keep: true, ...options, actors: { Plain, Twice, Few, Many } })
 }
 export const invite = () => node.invite({ uses: 3 })
-export const close = () => node.close()
+export const close = () => node[CLOSE]()
 export const residentMiB = (): number => process.memoryUsage.rss() / 2 ** 20
 export const status = (type: Tickets['type']) => node.index(type, 'mine').with(PATIENT).status()
 export const rows = (type: Tickets['type']) => node.index(type, 'mine').with(PATIENT).count()

@@ -86,7 +86,7 @@ class Mesh {
   }
 
   end(): Promise<void> {
-    return this.#net.end()
+    return this.#net.close()
   }
 
   /** Returns what the damaged peer did. Throws if a call is lost, or if the mesh does not become whole by itself. */

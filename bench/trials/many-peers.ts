@@ -12,7 +12,7 @@ export async function manyPeers({ peers, say, teardown }: Trial): Promise<Outcom
   const names = Array.from({ length: 2 * peers }, (_, n) => `ledger-${n}`)
   const load = new LedgerLoad(names)
   const net = new Testnet(peers, { peer: (index) => ({ metrics: metrics[index]! }), onLoad: load.onLoad })
-  teardown(() => net.end())
+  teardown(() => net.close())
   const since = performance.now()
   await net.startAll()
   say(`${peers} peers have started after ${round(performance.now() - since)} ms`)

@@ -32,7 +32,7 @@ for (let n = 0; n < ${COMMENTS}; n++) {
   await mesh.node.actor(Ticket, 'cron_1').comment({ id: 'cron' }, process.argv[2] + n)
   await sleep(50)
 }
-await mesh.stop()
+await mesh.leave()
 `
 
 export async function pm2(trial: Trial): Promise<Outcome> {
@@ -41,7 +41,7 @@ export async function pm2(trial: Trial): Promise<Outcome> {
   const load = new Load(site.url, trial)
   await load.start(stage)
   const probe = await createNode({ dataDir: site.dataDir, host: false })
-  stage.ends.push(() => probe.close())
+  stage.ends.push(() => probe.leave())
   await probe.call('Team', 'cron', 'create', ['cron', 'Scripts'])
   await probe.call('Team', 'cron', 'openTicket', [{ id: 'cron' }, 'Log', 'low'])
 

@@ -1,6 +1,7 @@
 // `mesh actors find` and `mesh export`, against a real node, and a fake one for what goes wrong.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { CLOSE } from '../../node/api/close.ts'
 import { Actor, createNode, index } from '../../node/index.ts'
 import { cli, fakeNode, startCli, tempDir } from '../test-support/run-cli.ts'
 
@@ -18,7 +19,7 @@ class Other extends Ticket {}
 async function stage() {
   const dataDir = tempDir()
   const node = await createNode({ dataDir, actors: { Ticket, Other }, control: true })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   await node.actor(Ticket, 'a').set('ada', 2001, 'first')
   await node.actor(Ticket, 'b').set('ada', 2002, 'second\u001b')
   await node.actor(Ticket, 'c').set(null, 2003, 3n)

@@ -2,6 +2,7 @@
 // `mesh leave` from another terminal ends it too.
 
 import type { Logger } from 'pino'
+import type { CLOSE } from '../../node/api/close.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import { handOver } from '../../node/ops/control/hand-over.ts'
 import { EXIT, type ExitCode } from './exit-codes.ts'
@@ -11,7 +12,7 @@ import { count } from './output.ts'
 /** `timeout` sends its signal to the process and then to the process group. That counts as one signal, not two. */
 const SAME_SIGNAL_MS = 500
 
-type Stopping = Pick<MeshNode, 'status' | 'members' | 'leave' | 'close' | 'closed' | 'on'>
+type Stopping = Pick<MeshNode, 'status' | 'members' | 'leave' | typeof CLOSE | 'closed' | 'on'>
 
 /** Resolves with the exit code once the node has stopped: 1 if it failed, so that a process manager starts it again. */
 export async function untilStopped(node: Stopping, io: Io, log: Logger): Promise<ExitCode> {

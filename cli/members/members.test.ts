@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../../node/api/close.ts'
 import { createNode, type MeshNode } from '../../node/index.ts'
 import { Counter, isWhole, start } from '../../node/net/trust/test-support/nodes.ts'
 import { cli } from '../test-support/run-cli.ts'
@@ -13,7 +14,7 @@ test('a peer is invited, the secret is changed, and a peer is expelled', async (
   const dir = mkdtempSync(join(tmpdir(), 'membership-'))
   const nodes: MeshNode[] = []
   onTestFinished(async () => {
-    await Promise.all(nodes.map((node) => node.close()))
+    await Promise.all(nodes.map((node) => node[CLOSE]()))
     rmSync(dir, { recursive: true })
   })
   const start = async (name: string, invite?: string): Promise<void> => {
@@ -70,7 +71,7 @@ test('a dead peer is removed by an admin, a running one by itself, and the last 
   await a.actor(Counter, 'n').increment()
   const remove = ({ dataDir }: typeof a, ...peer: string[]) =>
     cli(['members', 'remove', '--yes', '--data-dir', dataDir, ...peer])
-  await c.close()
+  await c[CLOSE]()
   expect(await remove(b, 'c')).toMatchObject({ code: 5 })
   expect(await remove(a, 'c')).toMatchObject({ code: 0, out: expect.stringContaining('Fewer than three') })
   expect(await remove(b)).toMatchObject({ code: 0, out: expect.stringContaining('b is removed') })

@@ -3,6 +3,7 @@
 
 import type { App } from '../actors/type/actors-module.ts'
 import { rememberNames } from '../actors/type/modules.ts'
+import { CLOSE } from '../api/close.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
 import type { ServicesOption } from '../api/services.ts'
 import type { ReloadableNode } from '../attach/process-node.ts'
@@ -19,7 +20,7 @@ const NO_GATEWAY: GatewayOptions = {
 }
 
 export class AppPeer {
-  /** Its `leave` and `close` wait for a replacement that is under way. */
+  /** Its `leave` and `CLOSE` wait for a replacement that is under way. */
   readonly node: MeshNode
   readonly gateway: Gateway
   readonly #node: ReloadableNode
@@ -38,7 +39,7 @@ export class AppPeer {
     try {
       return new AppPeer(node, app, options)
     } catch (error) {
-      await node.close()
+      await node[CLOSE]()
       throw error
     }
   }
@@ -48,8 +49,8 @@ export class AppPeer {
     this.#options = options
     this.#app = app
     this.#guard = guardOf(node, app)
-    const [leave, close] = [node.leave.bind(node), node.close.bind(node)]
-    this.node = Object.assign(node, { leave: () => this.#end(leave), close: () => this.#end(close) })
+    const [leave, close] = [node.leave.bind(node), node[CLOSE].bind(node)]
+    this.node = Object.assign(node, { leave: () => this.#end(leave), [CLOSE]: () => this.#end(close) })
     void node.closed.then(() => {
       this.#phase = 'over'
       return this.#guard.close()
@@ -103,7 +104,7 @@ export class AppPeer {
     })
   }
 
-  /** Does not wait for an earlier end, because `close` cuts a `leave` short. */
+  /** Does not wait for an earlier end, because `CLOSE` cuts a `leave` short. */
   async #end<T>(how: () => Promise<T>): Promise<T> {
     await this.#inTurn(async () => {
       this.#phase = 'over'

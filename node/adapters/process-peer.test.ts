@@ -141,7 +141,7 @@ test('a failed start can be repeated, and a new definition replaces the old one 
       const mesh = await startMesh(first)
       const counts = [await add(first), await add(second), await add(broken()), await add(first)]
       console.log('result', failed, ...counts, await mesh.node.call('Counter', 'a', 'add', []))
-      await mesh.stop()`,
+      await mesh.leave()`,
   }).run(['main.js'])
   expect(await program.prints(/result.*\n/)).toBe('result BAD_INPUT 1 11 21 31 41\n')
   expect(await program.ended).toBe(0)

@@ -20,7 +20,7 @@ import { AppRequests, closeServer } from './requests.ts'
 export interface StartOptions
   extends Partial<Omit<NodeOptions, 'actors' | 'gateway' | 'jobs' | 'consumers'>> {
   /**
-   * Run `stop` and end the process at SIGTERM and SIGINT, and when the node closes without `stop`: with code 1 if it has
+   * Run `leave` and end the process at SIGTERM and SIGINT, and when the node stops without `leave`: with code 1 if it has
    * failed, else with 0. All HTTP servers of the app are then closed like attached ones. Default true.
    */
   readonly exits?: boolean
@@ -40,20 +40,20 @@ export interface Mesh<Definition = unknown> {
   /** It stays valid when an edit is loaded, and so do its references and watches. */
   readonly node: MeshNode
   readonly gateway: GatewayOf<Definition>
-  /** Serves the gateway on this server, with WebSockets, and lets `stop` close the server. */
+  /** Serves the gateway on this server, with WebSockets, and lets `leave` close the server. */
   attach(server: Server): void
   /**
    * Closes the attached servers, lets their requests finish, closes the gateway, and leaves the mesh. Requests and leaving
    * each get `settings.leaveTimeoutMs`, which is 5,000 here. Never rejects.
    */
-  stop(): Promise<void>
+  leave(): Promise<void>
 }
 
 /** What a framework adds to the start. */
 export interface Host {
   /** Whether saved files are loaded. */
   readonly isDev: boolean
-  /** Ends the framework's own requests, as a part of `stop`. */
+  /** Ends the framework's own requests, as a part of `leave`. */
   readonly drain?: () => Promise<unknown>
 }
 
@@ -165,8 +165,8 @@ function start(
     for (const name of SECRET_VARIABLES) delete process.env[name]
     const { node, gateway } = peer
     const servers = new Set<Server>()
-    let stopping: Promise<void> | undefined
-    const stop = async (others?: Promise<void>): Promise<void> => {
+    let leaving: Promise<void> | undefined
+    const leave = async (others?: Promise<void>): Promise<void> => {
       const requests = Promise.allSettled([peer.drain(), drain?.(), others, ...[...servers].map(closeServer)])
       await Promise.race([requests, sleep(leaveTimeoutMs, undefined, { ref: false })])
       void gateway.close()
@@ -180,7 +180,7 @@ function start(
         if (!servers.has(server)) gateway.attach(server)
         servers.add(server)
       },
-      stop: () => (stopping ??= stop()),
+      leave: () => (leaving ??= leave()),
     }
     let code = 0
     node.on('warning', (warning) => {
@@ -190,11 +190,11 @@ function start(
       else terminal.error(warning.text)
     })
     exit = () => {
-      stopping ??= stop(appRequests?.drain())
-      void stopping.then(() => exitNow(code))
+      leaving ??= leave(appRequests?.drain())
+      void leaving.then(() => exitNow(code))
     }
     // A server without its peer would answer 500 for ever.
-    void node.closed.then(() => stopping ?? (exits ? exit() : mesh.stop()))
+    void node.closed.then(() => leaving ?? (exits ? exit() : mesh.leave()))
     return { mesh, meet }
   })()
   starting.catch(forget)

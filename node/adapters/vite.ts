@@ -94,7 +94,7 @@ function peer(module: string, options: StartOptions): Plugin {
       },
     },
     async closeBundle() {
-      if (servers.delete(this.environment) && servers.size === 0) await running?.stop()
+      if (servers.delete(this.environment) && servers.size === 0) await running?.leave()
     },
   }
 }

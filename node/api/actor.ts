@@ -106,7 +106,7 @@ export abstract class Actor<State extends object = {}, Present = unknown> {
 }
 Object.defineProperty(Actor, COPY, { value: fileURLToPath(PACKAGE_ROOT) })
 
-/** Why the actor leaves memory: nobody called it, it moves, restarts or is deleted, or its peer leaves the mesh or closes. */
+/** Why the actor leaves memory: nobody called it, it moves, restarts or is deleted, or its peer leaves. `closing`: the peer ends without a hand-over, as when it is expelled. */
 export type DeactivateReason = 'passivated' | 'moving' | 'restarting' | 'stopping' | 'leaving' | 'closing'
 
 /** The identity and services that an actor has in `this.context`. */

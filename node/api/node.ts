@@ -10,6 +10,7 @@ import type { ActorPage, ActorQuery } from './actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from './actor-options.ts'
 import type { ArchiveGap, ArchiveOptions, ArchiveStatus, ArchiveVerified, Progress } from './archive.ts'
 import type { CallOptions } from './call-options.ts'
+import type { CLOSE } from './close.ts'
 import type { ConsumerStatus } from './consumers.ts'
 import type { DeadLetter, DeadLetterGroup, DeadLetterQuery, DeadLetterRetryOptions } from './dead-letters.ts'
 import type { JobStatus, MeshDefinition } from './definition.ts'
@@ -495,7 +496,7 @@ export interface SendFailure extends ActorName {
   readonly method: string
   /** Counts from 1. */
   readonly attempt: number
-  /** False: it has failed for good. It becomes a dead letter, unless the app sent it and has cancelled it or closed its node. */
+  /** False: it has failed for good. It becomes a dead letter, unless the app sent it and has cancelled it, or its node has stopped. */
   readonly willRetry: boolean
   /** The error of the method, or the reason why it was not called. */
   readonly error: unknown
@@ -783,12 +784,8 @@ export interface MeshNode {
    * `onDeactivate`. The peer keeps its vote and its replicas, so two of three have to run; see {@link removePeer}.
    */
   leave(): Promise<LeaveOutcome>
-  /**
-   * Closes this peer within about four seconds, without handing its actors over. Running calls may return,
-   * `onDeactivate` runs, and answered changes are written. The others recover the actors from their replicas, or the peer
-   * returns with its disk. This does not count as a restart.
-   */
-  close(): Promise<void>
+  /** @internal */
+  [CLOSE](): Promise<void>
   /** Subscribes to an event. Returns the function that ends the subscription. Throws BadInputError for an unknown event. */
   on<E extends keyof NodeEvents>(event: E, listener: (detail: NodeEvents[E]) => void): () => void
 }

@@ -10,6 +10,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
 import { type InternalOptions, ON_COST, SESSION } from '../actors/call/internal-options.ts'
 import { AppTransactions } from '../actors/transaction/app-transactions.ts'
+import { CLOSE } from '../api/close.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions, PublicError, type RefOf } from '../index.ts'
 import { ControlSocket } from '../ops/control/socket.ts'
@@ -29,7 +30,7 @@ async function machine(shared: Partial<NodeOptions> = {}) {
     dataDir,
     async start(options: Partial<NodeOptions> = {}) {
       const node = await createNode({ dataDir, actors: { Purse }, ...shared, ...options })
-      onTestFinished(() => node.close())
+      onTestFinished(() => node[CLOSE]())
       return node
     },
     async spawn() {
@@ -125,7 +126,7 @@ test('[process-owns-commit]: a transaction whose holder ends just after the comm
     ...args
   ) {
     await run.apply(this, args)
-    await holder.close()
+    await holder[CLOSE]()
   })
   const purses = ['ada', 'bob'].map((name) => node.actor(Purse, name))
   expect(await node.transaction(() => Promise.all(purses.map((purse) => purse.add())))).toEqual([1, 1])
@@ -228,7 +229,7 @@ test('[step-down-loses-nothing]: a new release takes over, and all that the old 
   await purse.add(-2_000_000)
   await soon(() => seen).toMatchObject({ coins: 0, rich: 0, fed: 0 })
   await check()
-  await old.close()
+  await old[CLOSE]()
   expect(await feed).toBe('MESH_UNAVAILABLE')
 })
 
@@ -302,7 +303,7 @@ test('[planned-move-is-free]: without retries, only the calls that a leave has n
 
 test('a script of a newer release that has found the lock free makes way for the server', async () => {
   const { start } = await machine()
-  await (await start({ release: 'v1' })).close()
+  await (await start({ release: 'v1' }))[CLOSE]()
   await start({ release: 'v2', host: false })
   expect(holds(await start({ release: 'v1' }))).toBe(true)
 })
@@ -373,7 +374,7 @@ test('[detached-is-final]: a process that the mesh has forgotten repeats no call
     .catch((error) => error.code)
   await soon(() => node.actor(Purse, 'inner').coins()).toBe(1)
   for (const boot of meshOf(holder).registry!.attached) await meshOf(holder).command({ kind: 'detach', boot })
-  await holder.close()
+  await holder[CLOSE]()
   expect(await open).toBe('CALL_EXPIRED')
   expect(await node.actor(Purse, 'inner').add()).toBe(2)
 })

@@ -30,6 +30,7 @@ import { beginPresence, checkedIdentity } from '../actors/watch/presence.ts'
 import { Reader } from '../actors/watch/reader.ts'
 import type { ActorClass, AnyRef } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
+import { CLOSE } from '../api/close.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { Change, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../api/indexes.ts'
 import type { LeaveOutcome, MeshNode, NodeEvents, NodeOptions } from '../api/node.ts'
@@ -156,7 +157,7 @@ class ProcessNode {
     return outcome
   }
 
-  async close(): Promise<void> {
+  async [CLOSE](): Promise<void> {
     await this.#tenancy.stop('close')
     await this.#finish()
   }

@@ -22,6 +22,7 @@ import { checkJobs } from '../actors/system/declared-jobs.ts'
 import { RecheckLog } from '../actors/system/recheck-log.ts'
 import { ActorTypes } from '../actors/type/known-types.ts'
 import { RECHECKS_TYPE } from '../actors/type/reserved.ts'
+import { CLOSE } from '../api/close.ts'
 import { DataDirectoryError, WrongKeyError } from '../api/errors.ts'
 import type { LeaveOutcome, NodeOptions } from '../api/node.ts'
 import { CLOSE_SERVICES_MS, type OpenServices, openServices } from '../api/services.ts'
@@ -185,7 +186,7 @@ export class Tenancy {
     phase.holder.announceEnd('process')
     if (this.#end === 'reload') this.#phase = { ...phase, kind: 'stepping down' }
     else if (this.#init.forwarder.work.length === 0) phase.holder.endOwnCalls()
-    void (this.#end === 'close' ? phase.peer.close() : handOver(phase.peer))
+    void (this.#end === 'close' ? phase.peer[CLOSE]() : handOver(phase.peer))
   }
 
   async #run(): Promise<void> {
@@ -287,7 +288,7 @@ export class Tenancy {
       if (peer.failure) throw peer.failure
       await this.#serve(peer, holder, channel)
     } finally {
-      await peer?.close()
+      await peer?.[CLOSE]()
       this.#pages = void this.#pages?.close()
       this.#place = holder.successors
       await holder.close(async () =>

@@ -9,6 +9,7 @@ import type { ActorClass, AnyActor, AnyRef, DeactivateReason, RefOf, StateOf } f
 import type { ActorPage, ActorQuery } from '../api/actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
+import { CLOSE } from '../api/close.ts'
 import type { ConsumerStatus } from '../api/consumers.ts'
 import type {
   DeadLetter,
@@ -247,7 +248,7 @@ export abstract class BaseNode {
     return { handedOver: this.#parts.driver.handedOver }
   }
 
-  close(): Promise<void> {
+  [CLOSE](): Promise<void> {
     return this.#closeOnce('closing')
   }
 

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { type Logger, pino } from 'pino'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { JournalReader } from '../actors/storage/read/journal-reader.ts'
+import { CLOSE } from '../api/close.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
 import { Actor, createNode, MeshError } from '../index.ts'
 import { decodeInvite } from '../net/transport/index.ts'
@@ -29,7 +30,7 @@ class Counter extends Actor<{ count: number }> {
 const open: MeshNode[] = []
 const dirs: string[] = []
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((node) => node.close()))
+  await Promise.all(open.splice(0).map((node) => node[CLOSE]()))
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
 })
 
@@ -124,7 +125,7 @@ test('the founder may end as soon as a third peer has started: its actors have t
   const since = performance.now()
   const third = await start({ invite })
   skip(performance.now() - since >= SPREAD_MS, 'this machine needs longer for the copies than a joiner waits')
-  await founder.close()
+  await founder[CLOSE]()
   expect(await incrementAll(third)).toEqual(names.map(() => 2))
 })
 
@@ -153,7 +154,7 @@ test('the announced address is in the invites, and a restarted peer keeps its po
   const a = await start({ dataDir, announce: ['box.example:14001'] })
   expect(addressesOf(a)).toEqual([`/dns/box.example/tcp/14001/p2p/${a.peerId}`])
   expect(decodeInvite(await a.invite()).addresses).toEqual(addressesOf(a))
-  await a.close()
+  await a[CLOSE]()
   const ports = () => JSON.parse(readFileSync(join(dataDir, 'listen.json'), 'utf8'))
   const before = ports()
   const again = await start({ dataDir, announce: ['box.example'] })
@@ -190,14 +191,14 @@ function listening(): { readonly logger: Logger; readonly told: string[] } {
 test('a peer that ends while it reads an actor back does not warn of its closed store', async () => {
   const first = await start()
   await first.actor(Counter, 'a').increment()
-  await first.close()
+  await first[CLOSE]()
   const blocks = Promise.withResolvers<never>()
   const read = vi.spyOn(JournalReader.prototype, 'read').mockReturnValue(blocks.promise)
   onTestFinished(() => read.mockRestore())
   const { logger, told } = listening()
   const again = await start({ dataDir: first.dataDir, logger })
   await vi.waitFor(() => expect(read).toHaveBeenCalled(), 20_000)
-  await again.close()
+  await again[CLOSE]()
   blocks.reject(new Error('The store is closed'))
   await new Promise(setImmediate)
   expect(told).toEqual([])
@@ -214,7 +215,7 @@ test('nobody to join at that address: JOIN_FAILED, and no mesh is founded instea
 test('a peer that joins before the others are up says what it waits for, and is admitted when they are', async () => {
   const a = await start()
   const invite = await a.invite()
-  await a.close()
+  await a[CLOSE]()
   const { logger, told } = listening()
   const joining = start({ invite, logger })
   await vi.waitFor(() => expect(told.join()).toMatch(/still joining.*connection refused/), 20_000)
@@ -241,7 +242,7 @@ test('all peers return at other addresses, and each knows the new address of onl
   await seesAll(before)
   await a.actor(Counter, 'x').increment(7)
   const [host, ...others] = before.map(({ dataDir }) => dataDir) as [string, string, string]
-  await Promise.all(before.map((node) => node.close()))
+  await Promise.all(before.map((node) => node[CLOSE]()))
   const port = await freePort()
   const { logger, told } = listening()
   const options = { join: [`127.0.0.1:${port}`], logger }
@@ -277,7 +278,7 @@ test('a data directory stays with its mesh: neither invite nor secret of another
   const invite = await b.invite()
   const secret = secretOf(b)
   const before = secretOf(a)
-  await a.close()
+  await a[CLOSE]()
   expect(await fails({ dataDir: a.dataDir, invite })).toMatchObject({ code: 'DATA_DIR_OTHER_MESH' })
   expect(await fails({ dataDir: a.dataDir, join: addressesOf(b), secret })).toMatchObject({
     code: 'WRONG_SECRET',
@@ -313,7 +314,7 @@ test('started again on its disk it has its identity, its port and its actors; ke
   const a = await start()
   await a.actor(Counter, 'x').increment(7)
   const addresses = addressesOf(a)
-  await a.close()
+  await a[CLOSE]()
   for (const file of ['identity.key', 'mesh.secret'])
     expect(statSync(join(a.dataDir, file)).mode & 0o777, file).toBe(0o600)
   const again = await start({ dataDir: a.dataDir })
@@ -354,7 +355,7 @@ test('close is idempotent, also during a leave, and ends calls with MESH_UNAVAIL
   await seesAll([a, b])
   await b.actor(Counter, 'x').increment()
   const leaving = b.leave()
-  await Promise.all([b.close(), b.close(), leaving, b.leave()])
+  await Promise.all([b[CLOSE](), b[CLOSE](), leaving, b.leave()])
   await b.closed
   await expect(b.actor(Counter, 'x').increment()).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE' })
 })
@@ -366,7 +367,7 @@ test('a closed node leaves no timer and no socket behind', async () => {
   const a = await start({ control: true })
   const b = await start({ invite: await a.invite() })
   await b.actor(Counter, 'x').increment()
-  await Promise.all([a.close(), b.close()])
+  await Promise.all([a[CLOSE](), b[CLOSE]()])
   await vi.waitFor(() => expect(handles().length).toBeLessThanOrEqual(before.length), { timeout: 5000 })
 })
 
@@ -461,10 +462,10 @@ test('a class that does not fit its shards fails a restart, and the advice works
   const first = await start()
   const changed = { dataDir: first.dataDir, actors: { Counter: Dedicated } }
   await first.actor(Counter, 'x').increment(1)
-  await first.close()
+  await first[CLOSE]()
   expect((await fails(changed)).message).toContain('mesh actors delete --all Counter')
   const bare = await start({ ...changed, actors: {} })
   await vi.waitFor(() => bare.deleteType('Counter'), 10_000)
-  await bare.close()
+  await bare[CLOSE]()
   expect(await (await start(changed)).actor(Dedicated, 'x').increment(1)).toBe(1)
 })

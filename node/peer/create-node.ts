@@ -14,6 +14,7 @@ import { Runtime } from '../actors/runtime.ts'
 import { checkLabels, checkResources } from '../actors/type/placement.ts'
 import { checkLastingNames } from '../actors/type/type-names.ts'
 import { threadsEnded } from '../actors/worker/thread.ts'
+import { CLOSE } from '../api/close.ts'
 import type { Audit } from '../api/membership.ts'
 import type { NodeOptions } from '../api/node.ts'
 import type { Services } from '../api/services.ts'
@@ -202,7 +203,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
         logger.fatal({ err: error }, error.message)
         events.emit('warning', { code: 'STOPPED', text: `this peer stops: ${error.message}` })
         failed.reject(error)
-        void node?.close()
+        void node?.[CLOSE]()
       },
     })
     // A peer that can write nothing holds up its actors. So it stops in the end, but only if others can take them over.

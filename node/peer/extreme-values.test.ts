@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../api/close.ts'
 import { Actor, createNode, type NodeOptions } from '../index.ts'
 import { writeCheckedFile } from '../net/transport/checked-file.ts'
 
@@ -23,7 +24,7 @@ async function start(options: Partial<NodeOptions> = {}) {
   const dataDir = mkdtempSync(join(tmpdir(), 'extreme-'))
   onTestFinished(() => rmSync(dataDir, { recursive: true }))
   const node = await createNode({ dataDir, actors: { Counter, Dedicated }, keep: true, ...options })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   return node
 }
 
@@ -48,7 +49,7 @@ test('a peer without its store rejoins, whatever another one has called its addr
   const first = await start()
   const second = await start({ invite: await first.invite() })
   const { dataDir } = second
-  await second.close()
+  await second[CLOSE]()
   const file = join(dataDir, 'peer.json')
   const { identity, mesh } = JSON.parse(readFileSync(file, 'utf8'))
   await writeCheckedFile(file, { identity, mesh: { ...mesh, addresses: ['/no/address', ...mesh.addresses] } })

@@ -15,6 +15,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterEach, expect, test, vi } from 'vitest'
 import { openHypercoreStore } from '../../checkpoint/store/hypercore-store.ts'
+import { CLOSE } from '../api/close.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions, restoreBackup } from '../index.ts'
 import { realRandom } from '../ports/real-world.ts'
 import { ReservedPorts } from './platform/reserved-ports.ts'
@@ -37,7 +38,7 @@ const logged: string[] = []
 const logger = pino({ level: 'info' }, { write: (line) => logged.push(line) })
 const reserved = new ReservedPorts()
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((node) => node.close()))
+  await Promise.all(open.splice(0).map((node) => node[CLOSE]()))
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
   logged.length = 0
   reserved.free()
@@ -70,7 +71,7 @@ async function filled(options: Partial<NodeOptions> = {}): Promise<string> {
   const archive = join(tempDir(), 'archive')
   const node = await start({ archive, ...options })
   await notes(node).add('old')
-  await node.close()
+  await node[CLOSE]()
   return archive
 }
 
@@ -107,7 +108,7 @@ test('a founder has to see the archive, but a peer that joins or returns does no
   })
   const starting = start({ archive, dataDir })
   mkdirSync(mount)
-  await (await starting).close()
+  await (await starting)[CLOSE]()
   rmSync(mount, { recursive: true })
   writeFileSync(mount, '')
   const returned = await start({ archive, dataDir })
@@ -121,7 +122,7 @@ test('a timeline without a moment keeps nobody out', async () => {
   for (const file of filesIn(join(archive, '1', 'manifests')).slice(1)) rmSync(file)
   const node = await start({ archive })
   await notes(node).add('new')
-  await node.close()
+  await node[CLOSE]()
   expect(await notes(await start(restoring(archive))).list()).toEqual(['new'])
 })
 
@@ -145,7 +146,7 @@ test('[restored-peer-awaits-moment]: a single peer loses its disk again and agai
     if (note) all.push(note)
     if (note) expect(await notes(node).list()).toEqual(all)
     else if (!paused) await archived(node)
-    await node.close()
+    await node[CLOSE]()
   }
   expect(services).toHaveBeenCalledTimes(5)
   expect(logged.join()).toContain('It is paused')
@@ -158,7 +159,7 @@ test('nothing is founded if the restore fails, and the same directory serves onc
   await expect(start({ ...options, encryption: { key: '8'.repeat(64) } })).rejects.toThrow('Give that key')
   const second = await start({ ...restoring(archive), encryption })
   await notes(second).add('second')
-  await second.close()
+  await second[CLOSE]()
   // The first timeline is whole, but must not stand in for the second.
   const [, withMoment] = filesIn(join(archive, '2', 'manifests'))
   const chunks = filesIn(join(archive, '2', 'logs'))
@@ -214,14 +215,14 @@ test('three identical peers found a mesh, restore it once, get three copies agai
   const first = await Promise.all([0, 1, 2].map((index) => peer(index, options)))
   await notes(first[0]!).add('old')
   await archived(first[0]!)
-  await Promise.all(first.map((node) => node.close()))
+  await Promise.all(first.map((node) => node[CLOSE]()))
 
   const nodes = await Promise.all([0, 1, 2].map((index) => peer(index, options)))
   for (const node of nodes) expect(await notes(node).list()).toEqual(['old'])
   await vi.waitFor(() => expect(nodes[0]!.status().risks).toEqual([]), 30_000)
   const head = await vi.waitUntil(() => nodes[0]!.status().head, 30_000)
   const restorer = nodes.findIndex(({ peerId }) => peerId === head.peerId)
-  await nodes[restorer]!.close()
+  await nodes[restorer]![CLOSE]()
   const successor = await peer(restorer, options)
   expect(successor.status().meshId).toBe(nodes[(restorer + 1) % 3]!.status().meshId)
   expect(await notes(successor).list()).toEqual(['old'])
@@ -233,7 +234,7 @@ test('an origin that still runs says that a copy has taken over, and goes on in 
   const origin = await start({ archive, dataDir })
   await notes(origin).add('old')
   await archived(origin)
-  await (await start(restoring(archive))).close()
+  await (await start(restoring(archive)))[CLOSE]()
   const now = performance.now.bind(performance)
   const later = vi.spyOn(performance, 'now').mockImplementation(() => now() + 60_000)
   try {
@@ -241,7 +242,7 @@ test('an origin that still runs says that a copy has taken over, and goes on in 
     await vi.waitFor(() => expect(logged.join()).toContain('another mesh has begun timeline 2'), 20_000)
     expect(origin.status().archive).toMatchObject({ timeline: 1, laterTimeline: 2 })
     await notes(origin).add('last')
-    await origin.close()
+    await origin[CLOSE]()
   } finally {
     later.mockRestore()
   }

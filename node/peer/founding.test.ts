@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../api/close.ts'
 import { createNode, type MeshNode, type NodeOptions } from '../index.ts'
 import { ReservedPorts } from './platform/reserved-ports.ts'
 
@@ -17,7 +18,7 @@ async function group(size: number) {
   const secret = randomBytes(32).toString('hex')
   const open: MeshNode[] = []
   onTestFinished(async () => {
-    await Promise.all(open.map((node) => node.close()))
+    await Promise.all(open.map((node) => node[CLOSE]()))
     reserved.free()
     rmSync(root, { recursive: true, force: true })
   })
@@ -42,7 +43,7 @@ test('three found a mesh; three more wait while it is down, and then join it', a
   const first = await Promise.all([0, 1, 2].map((index) => start(index, 3)))
   const { meshId } = first[0]!.status()
   await first[1]!.kv.put('greeting', 'hello')
-  await Promise.all(first.map((node) => node.close()))
+  await Promise.all(first.map((node) => node[CLOSE]()))
 
   const early = [3, 4, 5].map((index) => start(index, 6, { joinTimeoutMs: 2500 }).catch(String))
   for (const failure of await Promise.all(early)) expect(failure).toContain(`127.0.0.1:${ports[0]}`)
@@ -54,7 +55,7 @@ test('three found a mesh; three more wait while it is down, and then join it', a
 
 test('a member that has lost its store founds no mesh', async () => {
   const { start, root } = await group(1)
-  await (await start(0, 1, { expect: 1 })).close()
+  await (await start(0, 1, { expect: 1 }))[CLOSE]()
   rmSync(join(root, '0', 'store'), { recursive: true })
   await expect(start(0, 1, { expect: 1, joinTimeoutMs: 1500 })).rejects.toThrow('has lost its store')
 })

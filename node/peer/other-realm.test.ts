@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect, types } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../api/close.ts'
 import { Actor, createNode, type MeshNode } from '../index.ts'
 
 class Shelf extends Actor<{ items: Map<string, unknown>; since: Date }> {
@@ -24,7 +25,7 @@ class Shelf extends Actor<{ items: Map<string, unknown>; since: Date }> {
 
 async function start(dataDir: string): Promise<MeshNode> {
   const node = await createNode({ dataDir, actors: { Shelf } })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   return node
 }
 
@@ -47,8 +48,8 @@ test('a peer runs, restarts and reports errors in a test runner with its own rea
   await expect(shelf.break()).rejects.toMatchObject({ name: 'RangeError', message: 'broken' })
   const attached = await start(dataDir)
   expect(await attached.actor(Shelf, 'b').put('cloned', cloned)).toBe(1)
-  await attached.close()
-  await node.close()
+  await attached[CLOSE]()
+  await node[CLOSE]()
   const all = await (await start(dataDir)).actor(Shelf, 'a').all()
   expect(inspect(all, { depth: 9 })).toBe(inspect([...items, new Date(0)], { depth: 9 }))
 })

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
 import { Actor } from '../api/actor.ts'
+import { CLOSE } from '../api/close.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import { createNode } from '../on-demand.ts'
@@ -22,7 +23,7 @@ const quiet = { debug() {}, info() {}, warn() {}, error() {}, fatal() {} }
 
 async function start(dataDir: string, options: Partial<NodeOptions> = {}) {
   const node = await createNode({ dataDir, actors: { Account }, logger: quiet, ...options })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   const mesh = (node as unknown as { [MESH]: MeshHandle })[MESH]
   const account = node.actor(Account, 'ada')
   /** Pays, and resolves when the store has dropped the journal with that record. */
@@ -51,7 +52,7 @@ test('they last through a restart and a copy of the directory, until the option 
   const second = await start(copy)
   await second.account.rewind({ record: 2 })
   expect(await second.account.pay(0)).toBe(500)
-  await second.node.close()
+  await second.node[CLOSE]()
 
   const third = await start(copy, { retainedBytes: 0 })
   await third.payAndRetire(1)
@@ -60,7 +61,7 @@ test('they last through a restart and a copy of the directory, until the option 
 
 test('[purge-covers-retained]: an erasure leaves no file of them, not even a draft of a killed process', async () => {
   const dataDir = await temporaryDirectory()
-  await (await start(dataDir)).node.close()
+  await (await start(dataDir)).node[CLOSE]()
   await mkdir(join(dataDir, 'retained'), { recursive: true })
   await writeFile(join(dataDir, 'retained', '.unfinished-1'), 'a secret')
   const { node, payAndRetire } = await start(dataDir)
@@ -80,6 +81,6 @@ test('[retention-never-harms]: a peer serves although the folder is deleted, and
   await writeFile(join(dataDir, 'retained'), '')
   await payAndRetire(2)
   expect(codes).toContain('RETENTION_FAILED')
-  await node.close()
+  await node[CLOSE]()
   expect(await (await start(dataDir)).account.pay(4)).toBe(7)
 })

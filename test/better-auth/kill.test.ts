@@ -1,6 +1,7 @@
 // Real processes and disks. The test's own node is attached to the first peer.
 
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../../node/api/close.ts'
 import { createNode } from '../../node/index.ts'
 import { createTestnet, isWhole } from '../../testnet/index.ts'
 import { authOn, census, person, signUp } from './app.ts'
@@ -31,7 +32,7 @@ test('kill -9 of a server amid sign-ups leaves each of them whole, or its addres
   await Promise.all(clients)
 
   const node = await createNode({ ...app, dataDir: net.peer(0).dir })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   expect(node.status().attached).toBe(true)
   const auth = authOn(node)
   const status = async (name: string) =>

@@ -19,7 +19,7 @@ const REQUIRE = "const { Actor, createNode } = require('actor-mesh')"
 export const ESM = [IMPORT, PLAIN, COUNT].join('\n')
 export const COMMON_JS = [REQUIRE, PLAIN, COUNT].join('\n')
 /** Ends by itself, and leaves the data of other programs alone. */
-export const ONCE = `${REQUIRE}\ncreateNode({ dataDir: './once' }).then((node) => node.close())`
+export const ONCE = `${REQUIRE}\ncreateNode({ dataDir: './once' }).then((node) => node.leave())`
 export const TYPESCRIPT = [IMPORT, TYPED, COUNT].join('\n')
 
 /** Uses the types of every entry but those in ADAPTERS. The last line is an error only if references have types. */
@@ -35,7 +35,7 @@ import { langGraphActors, MeshSaver } from 'actor-mesh/langgraph'
 createNode({ dataDir: './adapters', actors: { ...authActors, ...langGraphActors } }).then(async (node) => {
   await meshAdapter(node)({}).create({ model: 'user', data: { name: 'Ada', email: process.pid + '@example.com' } })
   await new MeshSaver(node).deleteThread('chat')
-  await node.close()
+  await node.leave()
 })
 // @ts-expect-error
 export const wrong = () => meshAdapter('node')`
@@ -48,7 +48,7 @@ import { get } from 'node:http'
 import { createTestnet } from 'actor-mesh/testnet'
 import { Counter } from './actors.mjs'
 const net = await createTestnet(1, { actors: import.meta.resolve('./actors.mjs') })
-await net.call(0, 'Counter', 'a', 'increment').finally(() => net.end())
+await net.call(0, 'Counter', 'a', 'increment').finally(() => net.close())
 const node = await createNode({ dataDir: './data', actors: { Counter }, dashboard: true })
 const page = await new Promise((resolve) => get(node.dashboard + 'lib/preact.js', { agent: false }, resolve))
 if (page.resume().statusCode !== 200) throw new Error('no web page')
@@ -67,7 +67,7 @@ try {
   await net.kill(host)
   assert.equal(await net.call((host + 1) % 3, 'Counter', 'a', 'increment'), 2)
 } finally {
-  await net.end()
+  await net.close()
 }`,
 }
 
@@ -76,7 +76,7 @@ test('a count survives a restart', async () => {
   for (const count of [1, 2]) {
     const node = await ${START}
     assert.equal(await node.actor(Counter, 'a').increment(), count)
-    await node.close()
+    await node.leave()
   }
 }, 60_000)
 test('a count survives the crash of its host', async () => {

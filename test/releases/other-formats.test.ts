@@ -10,6 +10,7 @@ import { FORMAT } from '../../checkpoint/format.ts'
 import { lockDirectory } from '../../checkpoint/store/directory.ts'
 import { entryHeader } from '../../checkpoint/store/entries.ts'
 import { cli, tempDir } from '../../cli/test-support/run-cli.ts'
+import { CLOSE } from '../../node/api/close.ts'
 import { createNode, type NodeOptions, restoreBackup, verifyArchive } from '../../node/index.ts'
 
 const WAY_OVER = /written by actor-mesh 0\.4.*"mesh export".*"mesh import"/s
@@ -38,7 +39,7 @@ async function leavesAlone(path: string, attempts: () => Promise<void>): Promise
 
 async function start(options: Partial<NodeOptions>) {
   const node = await createNode({ dataDir: tempDir(), ...options })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   return node
 }
 
@@ -75,7 +76,7 @@ test.each([
 
 test('a damaged digit is damage, and no other format', async () => {
   const node = await start({})
-  await node.close()
+  await node[CLOSE]()
   const path = join(node.dataDir, 'store/hard-state')
   writeFileSync(path, readFileSync(path).fill('3', 3, 4))
   expect((await start({ dataDir: node.dataDir })).peerId).toBe(node.peerId)
@@ -101,7 +102,7 @@ test.each(['at its next start', 'while it runs'])(
     const archive = join(tempDir(), 'archive')
     let node = await start({ archive })
     await vi.waitFor(() => expect(node.status().archive?.newest).toBeDefined(), 20_000)
-    if (when === 'at its next start') await node.close()
+    if (when === 'at its next start') await node[CLOSE]()
     const old = unpacked('archive')
     renameSync(archive, `${archive}.own`)
     renameSync(old, archive)
@@ -111,7 +112,7 @@ test.each(['at its next start', 'while it runs'])(
       await vi.waitFor(() => expect(node.status().archive?.problem).toMatch(RESTORE_FIRST), 20_000)
       await refuses(node.takeOverArchive(), 'BAD_INPUT', RESTORE_FIRST)
       await refuses(node.verifyArchive(), 'BAD_INPUT', RESTORE_FIRST)
-      await node.close()
+      await node[CLOSE]()
     })
   },
 )

@@ -75,7 +75,7 @@ test('no call fails through a deployment [deploy-drains-first]', async () => {
 
 test('clients that are asked for while their peer starts begin after that, and stop no deployment', async () => {
   const net = await createTestnet(1, { actors: CHAOS_ACTORS, teardown: onTestFinished })
-  await net.stop(0)
+  await net.peer(0).stop('close')
   const starting = net.start(0)
   await expect.poll(() => net.peer(0).state.kind, { interval: 1 }).toBe('running')
   const plan = { names: ['counter'], clients: 1, paceMs: 60, timeoutMs: 10_000, seed: 1, prefix: 'early' }

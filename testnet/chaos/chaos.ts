@@ -157,7 +157,7 @@ class Chaos {
     } finally {
       this.#driving = false
       clearInterval(looking)
-      await net.end()
+      await net.close()
     }
   }
 

@@ -141,7 +141,7 @@ const CHOOSE: Readonly<Record<FaultKind, Choose>> = {
     return chosen(target, draws)
   },
   stop: one((peer) => ({
-    begin: (net) => net.stop(peer),
+    begin: async (net) => void (await net.peer(peer).stop('close')),
     end: (net) => startAll(net, [peer]),
   })),
   leave: one((peer) => ({

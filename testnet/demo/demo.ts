@@ -92,7 +92,7 @@ class Demo {
       return await this.#play(this.#net)
     } finally {
       clearInterval(ticking)
-      await this.#net?.end()
+      await this.#net?.close()
     }
   }
 

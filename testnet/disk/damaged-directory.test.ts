@@ -16,6 +16,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pino } from 'pino'
 import { afterEach, describe, expect, test, vi } from 'vitest'
+import { CLOSE } from '../../node/api/close.ts'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import { MeshDriver } from '../../node/driver/driver.ts'
 import { Actor, createNode } from '../../node/index.ts'
@@ -35,7 +36,7 @@ const open: MeshNode[] = []
 const dirs: string[] = []
 const log: string[] = []
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((node) => node.close()))
+  await Promise.all(open.splice(0).map((node) => node[CLOSE]()))
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
   log.length = 0
 })
@@ -83,7 +84,7 @@ async function meshOf(size: number, options: Partial<NodeOptions> = {}): Promise
 /** The directory of a stopped peer that was alone. */
 async function loneDirectory(): Promise<string> {
   const [node] = await meshOf(1)
-  await node.close()
+  await node[CLOSE]()
   return node.dataDir
 }
 
@@ -102,7 +103,7 @@ describe('small files', () => {
       const keys = () => [read('identity.key'), read('mesh.secret')]
       const before = keys()
       for (const [round, name] of FILES.entries()) {
-        await node.close()
+        await node[CLOSE]()
         const file = join(dataDir, name)
         damageFile(file, damage)
         const isNoticed = damage !== 'delete' && CHECKED.includes(name)
@@ -201,7 +202,7 @@ describe('the inventory of sleeping actors', () => {
       const others = nodes.filter((node) => node !== first)
       const { dataDir } = first
       await whole([first, ...others])
-      await first.close()
+      await first[CLOSE]()
       spoil(dataDir)
       const again = await start({ ...options, dataDir })
       await whole([again, ...others])
@@ -244,7 +245,7 @@ describe('the file of a cold segment', () => {
     const sound = readFileSync(file)
     for (const alsoLost of [[], ['store/lengths']])
       for (const damage of DAMAGES) {
-        await nodes[2]!.close()
+        await nodes[2]![CLOSE]()
         damageFile(file, damage)
         // Only a read finds wrong bytes, and a new inventory reads everything.
         if (damage === 'flip' || damage === 'zero')
@@ -260,7 +261,7 @@ describe('the file of a cold segment', () => {
     const [node] = await meshOf(1, options)
     const file = await movedToFiles([node])
     const { dataDir } = node
-    await node.close()
+    await node[CLOSE]()
     lose(dataDir, file, 'store/lengths')
     await start({ ...options, dataDir })
     const warning = expect.stringContaining('has damaged its copy of journal')
@@ -283,7 +284,7 @@ describe('the store', () => {
   ])('[lost-store-gets-new-id]: it is %s, and the founder rejoins by itself', async (_how, spoil, kept) => {
     const [a, ...others] = await meshOf(3)
     const { dataDir, peerId } = a
-    await a.close()
+    await a[CLOSE]()
     spoil(dataDir)
     lose(dataDir, 'listen.json') // so the others do not find it
     const again = await start({ dataDir })
@@ -306,7 +307,7 @@ describe('the store', () => {
     renameSync(away, store)
     const node = await start({ dataDir })
     expect(await add(node)).toBe(2)
-    await node.close()
+    await node[CLOSE]()
     ruin(dataDir)
     await expect(start({ dataDir })).rejects.toMatchObject(refusal('mesh restore'))
     expect(asides(dataDir)).toEqual([])
@@ -314,7 +315,7 @@ describe('the store', () => {
 
   test('[lost-store-never-founds]: all stores are gone, so all peers wait, and say what helps', async () => {
     const nodes = await meshOf(3)
-    await Promise.all(nodes.map((node) => node.close()))
+    await Promise.all(nodes.map((node) => node[CLOSE]()))
     for (const { dataDir } of nodes) lose(dataDir, 'store')
     const failure = {
       code: 'JOIN_FAILED',
@@ -330,7 +331,7 @@ describe('the store', () => {
   test('[lost-store-never-founds]: without peer.json as well, it takes an invite, also after a failed join', async () => {
     const [a, b] = await meshOf(3)
     const { dataDir, peerId } = a
-    await a.close()
+    await a[CLOSE]()
     lose(dataDir, 'store', 'peer.json', 'listen.json')
     const nowhere = { dataDir, join: ['127.0.0.1:1'], joinTimeoutMs: 100 }
     await expect(start(nowhere)).rejects.toMatchObject({ code: 'JOIN_FAILED' })

@@ -1,6 +1,7 @@
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
+import { CLOSE } from '../../node/api/close.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import { createTestMesh } from './index.ts'
 
@@ -214,7 +215,7 @@ test('failed sends of the app do not wait for each other', async () => {
 test('a node that closes says which sends of its app are lost', async () => {
   const { mesh, lines } = await stage()
   await mesh.peer(0).actor(Mailer, 'down').send.mail('ada')
-  await mesh.peer(0).close()
+  await mesh.peer(0)[CLOSE]()
   await mesh.advance('1 second')
   expect(lines.join()).toContain('is lost unless its method has run, because this node was closed first')
 })

@@ -6,6 +6,7 @@ import type { Invoke } from '../../node/actors/call/ref.ts'
 import { Runtime, type RuntimeInit } from '../../node/actors/runtime.ts'
 import { isReserved } from '../../node/actors/type/reserved.ts'
 import type { ActorClass, ActorClasses, DeactivateReason } from '../../node/api/actor.ts'
+import { CLOSE } from '../../node/api/close.ts'
 import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
 import type { Change, ChangesOptions, StatesOf } from '../../node/api/indexes.ts'
 import type { KeyValueStore } from '../../node/api/kv.ts'
@@ -219,7 +220,7 @@ export class PeerNode extends BaseNode implements MeshNode {
 
   crash(): void {
     this.#stop()
-    void this.close()
+    void this[CLOSE]()
   }
 
   protected override async end(reason: DeactivateReason): Promise<void> {

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode, type Workflow } from '../../index.ts'
 
 const awake = new Set<string>()
@@ -32,7 +33,7 @@ test('encrypted workflows in cold segments are counted, and leave the list when 
     settings: { journalMaxBytes: 128 * 1024 },
   })
   onTestFinished(async () => {
-    await node.close()
+    await node[CLOSE]()
     rmSync(dataDir, { recursive: true, force: true, maxRetries: 3 })
   })
   let asleep = 0

@@ -15,6 +15,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, expect, test, vi } from 'vitest'
+import { CLOSE } from '../../api/close.ts'
 import type { MeshNode, NodeOptions } from '../../api/node.ts'
 import { Actor, createNode, restoreBackup, verifyArchive } from '../../index.ts'
 
@@ -31,7 +32,7 @@ class Notes extends Actor<{ all: string[] }> {
 const open: MeshNode[] = []
 const dirs: string[] = []
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((node) => node.close()))
+  await Promise.all(open.splice(0).map((node) => node[CLOSE]()))
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
 })
 
@@ -63,7 +64,7 @@ async function filled(archive: string, options: Partial<NodeOptions> = {}): Prom
   const between = Date.now()
   await sleep(5)
   await notes(node).add('bad')
-  await node.close()
+  await node[CLOSE]()
   return between
 }
 
@@ -203,7 +204,7 @@ test('the timeline of a predecessor expires, unless its mesh lives on, and then 
     /no timeline 9.*: 2 \(mesh .* to .*, 3 \(/,
   )
 
-  await third.close()
+  await third[CLOSE]()
   await second.takeOverArchive()
   await vi.waitFor(() => expect(second.status().archive?.timeline).toBe(4), 20_000)
   await archived(second)

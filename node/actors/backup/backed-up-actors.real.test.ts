@@ -2,6 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode } from '../../index.ts'
 import { actorsIn } from './backed-up-actors.ts'
 
@@ -20,7 +21,7 @@ test('each actor comes once with its newest state, however many partitions there
   // Each start has a journal of its own, so the chains of large states span several. The largest records have parts.
   for (let round = 0; round < 3; round++) {
     const node = await createNode({ dataDir: join(directory, 'data'), actors: { Notes } })
-    onTestFinished(() => node.close())
+    onTestFinished(() => node[CLOSE]())
     const names = Array.from({ length: 60 - 10 * round }, (_, n) => n)
     await Promise.all(
       names.map(async (n) => {
@@ -33,7 +34,7 @@ test('each actor comes once with its newest state, however many partitions there
     await node.deleteActor(Notes, `${round + 1}`)
     model.delete(`Notes/${round + 1}`)
     if (round === 2) await node.backup(file)
-    await node.close()
+    await node[CLOSE]()
   }
 
   for (const partitionBytes of [2 ** 30, 2 ** 19, 2 ** 12]) {

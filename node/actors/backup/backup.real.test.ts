@@ -16,6 +16,7 @@ import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { RegistryTable } from '../../../mesh/registry/state.ts'
+import { CLOSE } from '../../api/close.ts'
 import type { MeshNode, NodeOptions } from '../../api/node.ts'
 import { Actor, createNode, restoreBackup, type Workflow } from '../../index.ts'
 import { ciphersOf } from '../../net/trust/encryption-key.ts'
@@ -54,7 +55,7 @@ class Account extends Actor<{ balance: number; moves: string[] }> {
 const open = new Set<MeshNode>()
 const dirs: string[] = []
 afterEach(async () => {
-  await Promise.all([...open].map((node) => node.close()))
+  await Promise.all([...open].map((node) => node[CLOSE]()))
   open.clear()
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
 })
@@ -132,7 +133,7 @@ test('a mesh under load is restored at other addresses: no money appears or is l
   isOver = true
   await Promise.all(clients)
   await settled(nodes[0]!)
-  await Promise.all(nodes.map((node) => node.close()))
+  await Promise.all(nodes.map((node) => node[CLOSE]()))
   open.clear()
   expect(backup).toMatchObject({ actors: NAMES.length })
 
@@ -285,7 +286,7 @@ test('a peer whose disk is lost comes back as itself, with its data from the oth
   await lost.actor(Account, 'a').pay('1', 'b', 100)
   const file = join(tempDir(), 'peer.backup')
   await lost.backupPeer(file)
-  await lost.close()
+  await lost[CLOSE]()
   open.delete(lost)
   const dataDir = tempDir()
   expect(await restoreBackup(file, dataDir)).toMatchObject({ kind: 'peer', peerId: lost.peerId })
@@ -331,7 +332,7 @@ test('the only peer of a mesh returns without its disk, and says what it waits f
   const only = await start({ name: 'shop' })
   const file = join(tempDir(), 'peer')
   await only.backupPeer(file)
-  await only.close()
+  await only[CLOSE]()
   const dataDir = join(tempDir(), 'new')
   await restoreBackup(file, dataDir)
   const back = await start({ dataDir, name: 'shop' })
@@ -346,7 +347,7 @@ test('a backup ends with its node, at once', async () => {
   await node.actor(Account, 'ada').look()
   const file = join(tempDir(), 'mesh')
   const under = node.backup(file)
-  await Promise.all([node.close(), under.catch(() => {})])
+  await Promise.all([node[CLOSE](), under.catch(() => {})])
   await expect(node.backup(file)).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE' })
 }, 30_000) // half of the time that a backup waits for a lost peer
 
@@ -445,7 +446,7 @@ test('an actor that was being deleted at the consistent cut of a backup delivers
   await vi.waitFor(async () => expect(await payers(node)).toEqual([]), 20_000)
   const file = join(tempDir(), 'backup')
   await node.backup(file)
-  await node.close()
+  await node[CLOSE]()
   isDown = false
   const dataDir = tempDir()
   await restoreBackup(file, dataDir)

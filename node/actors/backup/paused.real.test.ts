@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode, type NodeOptions, restoreBackup, type Workflow } from '../../index.ts'
 
 const PATIENT = { timeout: 30_000 }
@@ -34,13 +35,13 @@ test('a restored mesh says that it is paused, until a host resumes it', async ()
       keep: true,
       ...options,
     })
-    onTestFinished(() => node.close())
+    onTestFinished(() => node[CLOSE]())
     return node
   }
   const first = await start('first')
   expect(first.status().paused).toBe(false)
   await first.backup(join(folder, 'backup'))
-  await first.close()
+  await first[CLOSE]()
 
   await restoreBackup(join(folder, 'backup'), join(folder, 'restored'))
   const node = await start('restored')

@@ -3,6 +3,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { temporaryDirectory } from '../../../checkpoint/store/test-support/temporary-directory.ts'
 import { Actor } from '../../api/actor.ts'
+import { CLOSE } from '../../api/close.ts'
 import type { NodeOptions } from '../../api/node.ts'
 import { createNode } from '../../on-demand.ts'
 
@@ -16,7 +17,7 @@ class Account extends Actor<{ cents: number }> {
 
 async function start(options: Partial<NodeOptions> = {}) {
   const node = await createNode({ dataDir: await temporaryDirectory(), actors: { Account }, ...options })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   return node
 }
 
@@ -31,7 +32,7 @@ test('actors come from any moment of an archive that another mesh has written', 
   }
   const at = await archivedAfter(500)
   await archivedAfter(1)
-  await origin.close()
+  await origin[CLOSE]()
 
   const node = await start()
   const cents = () => node.actor(Account, 'ada').pay(0)

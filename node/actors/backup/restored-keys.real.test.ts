@@ -3,6 +3,7 @@
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { temporaryDirectory } from '../../../checkpoint/store/test-support/temporary-directory.ts'
+import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode, restoreBackup, type Workflow } from '../../index.ts'
 
 let isOpen = false
@@ -42,7 +43,7 @@ test('sends, alarms, steps and jobs keep their keys, and so does the work that t
   const jobs = { often: { cron: '* * * * * *', timeZone: 'UTC', actor: 'Service', method: 'job' } }
   const start = async (name: string) => {
     const node = await createNode({ actors: { Service }, jobs, dataDir: join(directory, name) })
-    onTestFinished(() => node.close())
+    onTestFinished(() => node[CLOSE]())
     return node
   }
   const of = (keys: typeof seen, isJob: boolean) =>
@@ -57,7 +58,7 @@ test('sends, alarms, steps and jobs keep their keys, and so does the work that t
   isOpen = true
   await vi.waitUntil(() => of(seen, true).length > runsSoFar, 30_000)
   await whenDone()
-  await first.close()
+  await first[CLOSE]()
   const before = seen
   seen = new Map()
 

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode, defineMesh, restoreBackup } from '../../index.ts'
 
 const PATIENT = { timeout: 30_000 }
@@ -35,7 +36,7 @@ test('[token-only-rises]: a restored mesh discards the copy, which has states fr
   })
   const start = async (name: string) => {
     const node = await createNode({ ...app, dataDir: join(folder, name) })
-    onTestFinished(() => node.close())
+    onTestFinished(() => node[CLOSE]())
     return node
   }
   const copy = () => Object.fromEntries(rows)
@@ -47,7 +48,7 @@ test('[token-only-rises]: a restored mesh discards the copy, which has states fr
   await first.actor(Note, 'a').write('after')
   await first.actor(Note, 'b').write('after')
   await expect.poll(copy, PATIENT).toEqual({ a: 'after', b: 'after' })
-  await first.close()
+  await first[CLOSE]()
 
   await restoreBackup(join(folder, 'backup'), join(folder, 'restored'))
   await (await start('restored')).resume()

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { RocksTable } from '../../../checkpoint/store/rocks-table.ts'
+import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../../index.ts'
 import { MANY_ROWS } from './prefix-counts.ts'
 
@@ -40,13 +41,13 @@ async function stage(first: Pick<NodeOptions, 'encryption'>) {
   const logger = { debug: ignore, info: log, warn: log, error: log, fatal: log }
   const start = async (options = first): Promise<MeshNode> => {
     const node = await createNode({ dataDir, actors: { User }, logger, ...options })
-    onTestFinished(() => node.close())
+    onTestFinished(() => node[CLOSE]())
     return node
   }
   const node = await start()
   for (const [name, [email, note]] of Object.entries(USERS)) await node.actor(User, name).set(email, note)
   expect(await listed(node)).toEqual(['ada', 'zoe'])
-  await node.close()
+  await node[CLOSE]()
   const filesWith = (bytes: Buffer) =>
     readdirSync(rows).filter((name) => readFileSync(join(rows, name)).includes(bytes))
   const formsOf = (text: string) => [Buffer.from(text), Buffer.from(text, 'utf16le').swap16()]
@@ -73,7 +74,7 @@ test("an erasure takes a deleted actor's keys and values out of the files", asyn
   await node.deleteActor('User', 'zoe')
   expect(await node.erase()).toMatchObject({ done: true })
   expect(await listed(node)).toEqual(['ada'])
-  await node.close()
+  await node[CLOSE]()
   expect(showing(USERS.zoe)).toEqual([])
   expect(wasRebuilt()).toBe(false)
 })
@@ -86,7 +87,7 @@ test('with a key nothing is readable, and its change leaves no old ciphertext an
   const node = await start({ encryption: { key: NEW_KEY, previous: [KEY] } })
   do expect(await listed(node)).toEqual(['ada', 'zoe'])
   while (!node.status().encryption?.detail.includes('can be dropped'))
-  await node.close()
+  await node[CLOSE]()
   expect(old.flatMap(filesWith)).toEqual([])
   expect(await listed(await start({ encryption: { key: NEW_KEY } }))).toEqual(['ada', 'zoe'])
   expect(wasRebuilt()).toBe(false)

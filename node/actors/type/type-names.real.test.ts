@@ -39,7 +39,7 @@ function writeApp(dir: string, actors: string): string {
     }
     const node = await createNode({ dataDir: 'data', actors: ${actors} })
     console.log(Cart.name === 'Cart', await node.actor(Counter, 'visits').increment())
-    await node.close()`,
+    await node.leave()`,
   )
   return file
 }

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { CLOSE } from '../../api/close.ts'
 import { ActorError, ReentrantCallError } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { createNode } from '../../on-demand.ts'
@@ -18,7 +19,7 @@ beforeAll(async () => {
   node = await createNode({ dataDir, actors: { Fragile, Hostile, HostileHere } })
 })
 afterAll(async () => {
-  await node.close()
+  await node[CLOSE]()
   await rm(dataDir, { recursive: true, force: true })
 })
 

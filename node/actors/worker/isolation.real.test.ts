@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Worker } from 'node:worker_threads'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { Actor } from '../../api/actor.ts'
+import { CLOSE } from '../../api/close.ts'
 import {
   ActorDiedError,
   ActorError,
@@ -50,7 +51,7 @@ beforeAll(async () => {
   })
 })
 afterAll(async () => {
-  await node.close()
+  await node[CLOSE]()
   await rm(dataDir, { recursive: true, force: true })
   process.off('worker', follow)
   await vi.waitFor(() => expect([...threads.values()]).toEqual([]), { timeout: 30_000 })
@@ -228,14 +229,14 @@ test('a migrated state, also with encryption, and the report of a crash', async 
   await before.actor(Shape, 'x').crash('a secret')
   expect(await before.actor(Shape, 'x').grow(1)).toBe(4)
   expect(JSON.stringify([(await before.actors()).actors, before.reports()])).not.toContain('a secret')
-  await before.close()
+  await before[CLOSE]()
   const after = await createNode({
     dataDir: join(dataDir, 'shapes'),
     actors: { Shape: NewerShape },
     encryption,
   })
   expect(await after.actor(NewerShape, 'x').grow(1)).toEqual([4, 1])
-  await after.close()
+  await after[CLOSE]()
 })
 
 describe('the end of a worker affects only its actor, which continues from its log', () => {

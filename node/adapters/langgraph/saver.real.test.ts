@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../../api/close.ts'
 import { createNode } from '../../index.ts'
 import { langGraphActors, MeshSaver } from './index.ts'
 import { all, counting, entry, on, putText } from './test-support/graphs.ts'
@@ -14,7 +15,7 @@ test('a graph whose peer is killed during a put goes on at another one', async (
   const dir = mkdtempSync(join(tmpdir(), 'langgraph-'))
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }))
   const first = await createNode({ dataDir: join(dir, 'first'), actors: langGraphActors })
-  onTestFinished(() => first.close())
+  onTestFinished(() => first[CLOSE]())
   const program = new URL('./test-support/doomed-peer.ts', import.meta.url)
   const doomed = fork(program, [join(dir, 'doomed'), await first.invite()], { execArgv: [] })
   onTestFinished(() => void doomed.kill('SIGKILL'))
@@ -26,7 +27,7 @@ test('a graph whose peer is killed during a put goes on at another one', async (
     invite,
     keep: true,
   })
-  onTestFinished(() => second.close())
+  onTestFinished(() => second[CLOSE]())
 
   const saver = new MeshSaver(second)
   const patient = { timeout: 90_000 }

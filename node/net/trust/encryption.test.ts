@@ -8,6 +8,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { Cipher, type CipherPlace } from '../../../checkpoint/records/cipher.ts'
 import { readHeader } from '../../../checkpoint/records/records.ts'
 import { openHypercoreStore } from '../../../checkpoint/store/hypercore-store.ts'
+import { CLOSE } from '../../api/close.ts'
 import type { MeshNode, NodeOptions } from '../../api/node.ts'
 import { Actor, createNode, type MeshError, restoreBackup } from '../../index.ts'
 import { realRandom } from '../../ports/real-world.ts'
@@ -36,7 +37,7 @@ class Vault extends Actor<{ said: string[] }> {
 const open: MeshNode[] = []
 const dirs: string[] = []
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((node) => node.close()))
+  await Promise.all(open.splice(0).map((node) => node[CLOSE]()))
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
 })
 function tempDir(): string {
@@ -116,7 +117,7 @@ test('with a key, no file contains readable data, and a peer with the key contin
   expect((await a.actors()).actors.every(({ peer }) => peer?.name !== 'replica')).toBe(true)
   const host = (await a.actors()).actors.find(({ name }) => name === 'v')!.peer!.name
   const [lost, other] = host === 'a' ? [a, b] : [b, a]
-  await lost.close()
+  await lost[CLOSE]()
   expect(await replica.actor(Vault, 'v').with({ timeoutMs: 45_000 }).said()).toEqual([
     mark('init'),
     ...Array.from({ length: 3 }, () => mark('state')),
@@ -140,7 +141,7 @@ test('refused keys: invalid ones, that of another mesh, and another one than thi
   expect(performance.now() - began).toBeLessThan(10_000)
   const { dataDir } = a
   await vi.waitFor(() => readFileSync(join(dataDir, 'key.id')))
-  await a.close()
+  await a[CLOSE]()
   open.length = 0
   expect(await codeOf(start({ dataDir, encryption: { key: OTHER_KEY } }))).toBe('WRONG_KEY')
   expect(await codeOf(start({ dataDir }))).toBe('WRONG_KEY')
@@ -155,7 +156,7 @@ test('a wrong key does not open the disk either, because the stored ID is not th
   const { dataDir } = a
   await a.actor(Vault, 'v').say(mark('state'))
   await vi.waitFor(() => readFileSync(join(dataDir, 'key.id')))
-  await a.close()
+  await a[CLOSE]()
   open.length = 0
   // If somebody edits the file, the peer starts, and the registry refuses it.
   rmSync(join(dataDir, 'key.id'))
@@ -210,7 +211,7 @@ test('after a change of the key, the old one opens nothing in any log, and the n
   const encryption = { key: newKey, previous: [oldKey] }
   for (const index of [0, 1]) {
     const { name, dataDir } = nodes[index]!
-    await nodes[index]!.close()
+    await nodes[index]![CLOSE]()
     expect(openedBy(oldKey, await textsIn(dataDir))).toBeGreaterThan(0)
     nodes[index] = await start({ name, dataDir, encryption })
     await vault.say(`${name} has both keys`)
@@ -226,7 +227,7 @@ test('after a change of the key, the old one opens nothing in any log, and the n
   expect(status()?.detail).toContain('previous keys can be dropped from a, b')
   const said = await vault.said()
   expect(said.length).toBe(6)
-  await Promise.all(nodes.map((node) => node.close()))
+  await Promise.all(nodes.map((node) => node[CLOSE]()))
   for (const { dataDir } of nodes) {
     const texts = await textsIn(dataDir)
     expect(texts.length).toBeGreaterThan(0)

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { serialize } from 'node:v8'
 import { expect, test, vi } from 'vitest'
+import { CLOSE } from '../../api/close.ts'
 import { Actor, index, type MeshNode, type NodeOptions, type Role, unique } from '../../index.ts'
 import { METRICS } from '../../ops/observe/metrics-schema.ts'
 import { insideOf, isWhole, soon, start, tempDir } from './test-support/nodes.ts'
@@ -135,7 +136,7 @@ test('[keepers-only-keep]: a modified keeper hears no data, and none is on any d
   expect([await ada(host).read(), await host.kv.get('k')]).toMatchObject([SECRET, { value: SECRET }])
   await host.verifyArchive()
   await host.backup(join(bucket, 'file'))
-  await Promise.all([host.close(), other.close()])
+  await Promise.all([host[CLOSE](), other[CLOSE]()])
   expect([hasHeard('Patient/ada'), hasHeard(SECRET)]).toEqual([true, false])
   expect([other.dataDir, host.dataDir, bucket].flatMap((each) => filesWith(SECRET, each))).toEqual([])
 })

@@ -16,6 +16,7 @@ import { Exchange } from '../../actors/call/exchange.ts'
 import type { CallFrame } from '../../actors/messages/frames.ts'
 import { DEAD_LETTERS } from '../../actors/task-queue/failed-work.ts'
 import { CREATE, DELETE, RESTART } from '../../actors/type/reserved.ts'
+import { CLOSE } from '../../api/close.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { type MeshNode, restoreBackup } from '../../index.ts'
 import { Streams } from '../../web/http/streams.ts'
@@ -411,12 +412,12 @@ test('a running peer follows its role up and down, and no call is lost', async (
 test('[pointer-needs-signature]: a host that was away takes over from replicas alone, who never lead', async () => {
   const [a, b, c] = await meshWith('keep', 'keep')
   const d = await start({ invite: await a.invite(), keep: false })
-  await d.close()
-  await a.close()
+  await d[CLOSE]()
+  await a[CLOSE]()
   const again = await start({ dataDir: a.dataDir })
   await soon(() => expect(again.status()).toMatchObject({ admitted: true, members: 3, registryReplicas: 3 }))
   await counterAt(again).increment()
-  await Promise.all([again, b, c].map((node) => node.close()))
+  await Promise.all([again, b, c].map((node) => node[CLOSE]()))
   const rest = await Promise.all(
     [b, c, d].map(({ dataDir }) => start({ dataDir, keep: dataDir !== d.dataDir })),
   )
@@ -434,7 +435,7 @@ test('a server that had left takes the registry back from a replica, and outlive
   const again = await start({ dataDir: a.dataDir })
   await counterAt(again).increment()
   await soon(() => expect(insideOf(again).driver.pointer!.replicas).toMatchObject([{ peer: a.peerId }]))
-  await b.close()
+  await b[CLOSE]()
   expect(await counterAt(again).increment()).toBe(3)
 })
 
@@ -442,7 +443,7 @@ describe('a host that has lost its store', () => {
   test('[pointer-needs-signature]: gets it back from replicas alone', async () => {
     const [a] = await meshWith('keep', 'keep')
     await counterAt(a).increment()
-    await a.close()
+    await a[CLOSE]()
     rmSync(join(a.dataDir, 'store'), { recursive: true })
     expect(await counterAt(await start({ dataDir: a.dataDir, joinTimeoutMs: 20_000 })).increment()).toBe(2)
   })
@@ -472,7 +473,7 @@ describe('a mesh whose only admin is gone', () => {
   test('gets one by the secret, even if only replicas are left', async () => {
     const [a, b] = await meshWith('keep', 'keep')
     await counterAt(a).increment()
-    await Promise.all([a.close(), b.close()])
+    await Promise.all([a[CLOSE](), b[CLOSE]()])
     const owner = await start({ dataDir: b.dataDir, secret: secretOf(a) })
     expect(await counterAt(owner).increment()).toBe(2)
     await owner.invite()
@@ -481,7 +482,7 @@ describe('a mesh whose only admin is gone', () => {
   test('gets a new one that has the secret and the addresses of the replicas', async () => {
     const [a, b, c] = await meshWith('keep', 'keep')
     await counterAt(a).increment()
-    await a.close()
+    await a[CLOSE]()
     const owner = await start({ secret: secretOf(a), join: [b, c].flatMap(addressesOf) })
     expect(await counterAt(owner).increment()).toBe(2)
   })
@@ -491,7 +492,7 @@ describe('a mesh whose only admin is gone', () => {
     const [file, dataDir] = [join(tempDir(), 'all'), tempDir()]
     await c.backup(file)
     for (const node of [a, b]) insideOf(node).driver.stop()
-    await Promise.all([a.close(), b.close()])
+    await Promise.all([a[CLOSE](), b[CLOSE]()])
     await soon(() => expect(insideOf(c).driver.hearsHead).toBe(false))
     await c.rescueRegistry({ acceptLoss: true })
     await c.setRole('c', 'admin')

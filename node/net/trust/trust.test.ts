@@ -6,6 +6,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { peerId } from '../../../mesh/ids.ts'
 import { NAMED_ANCESTORS } from '../../../mesh/lineage.ts'
+import { CLOSE } from '../../api/close.ts'
 import { type MeshNode, restoreBackup } from '../../index.ts'
 import { Gossip } from '../transport/gossip.ts'
 import { loadIdentity } from '../transport/identity.ts'
@@ -84,7 +85,7 @@ describe('an invite', () => {
     })
     expect(used!.expiresAt - Date.now()).toBeGreaterThan(23 * 3600_000)
     const [b] = tries.flatMap((each) => (each.status === 'fulfilled' ? each.value : [])) as [MeshNode]
-    await b.close()
+    await b[CLOSE]()
     await isWhole([a, await start({ dataDir: b.dataDir, invite })])
     expect(statSync(join(b.dataDir, 'access.json')).mode & 0o777).toBe(0o600)
   })
@@ -144,7 +145,7 @@ describe('a new secret', () => {
     const [old, invite] = [secretOf(a), await a.invite()]
     await d.leave()
     await isWhole([a, b, c])
-    await c.close()
+    await c[CLOSE]()
     expect(await b.rotateSecret()).toMatchObject({
       hasNewSecret: true,
       admins: named('a', 'b'),
@@ -228,7 +229,7 @@ describe('an expulsion', () => {
     const [a, b, c, d] = await meshWith('admin', 'admin', 'admin')
     await d.rotateSecret()
     const own = decodeInvite(await d.invite({ uses: 10 }))
-    await d.close()
+    await d[CLOSE]()
     const [old, identity] = [parseSecret(secretOf(d)), await identityOf(d)]
     const linked = await attackers.start({ identity, trust: showing(old) })
     for (const member of [a, b, c]) expect(await meets(linked, member)).toBe('linked')
@@ -244,7 +245,7 @@ describe('an expulsion', () => {
       ['INVITE_WITHDRAWN', { trust: showing(own.secret, own.id, own.meshKey) }],
       ['INVITE_WITHDRAWN', { trust: showing(old, decodeInvite(await b.invite()).id) }],
     ] as const
-    await Promise.all([a, b, c].map((node) => node.close()))
+    await Promise.all([a, b, c].map((node) => node[CLOSE]()))
     const again = await Promise.all([a, b, c].map(({ dataDir }) => start({ dataDir })))
     for (const [index, [code, options]] of tries.entries()) {
       const peer = await attackers.start(options)
@@ -267,10 +268,10 @@ describe('an expulsion', () => {
     const [a, stale] = await meshWith('call')
     const old = secretOf(a)
     const x = await start({ name: 'x', secret: old, join: addressesOf(a), ...guest })
-    await Promise.all([stale.close(), x.close()])
+    await Promise.all([stale[CLOSE](), x[CLOSE]()])
     await a.expel('x')
     const { id, meshKey } = decodeInvite(await a.invite())
-    await a.close()
+    await a[CLOSE]()
     const back = await start({ dataDir: stale.dataDir })
     const hostile = await attackers.start({ trust: showing(parseSecret(old), id, meshKey) })
     expect(await meets(hostile, back)).toBe('linked')
@@ -284,10 +285,10 @@ describe('an expulsion', () => {
     const [a, b] = await meshWith('call')
     const [before, invite] = [secretOf(a), await a.invite({ uses: 2 })]
     await start({ name: 'x', invite, ...guest })
-    await b.close()
+    await b[CLOSE]()
     expect(await a.expel('x')).toMatchObject({ hasNewSecret: false, withdrawn: 1 })
     await (await start({ secret: before, join: addressesOf(a), ...guest })).leave()
-    await a.close()
+    await a[CLOSE]()
     const { secret, id, meshKey } = decodeInvite(invite)
     const hostile = await attackers.start({ trust: showing(secret, id, meshKey) })
     expect(await meets(hostile, await start({ dataDir: b.dataDir }))).toBe('UNREACHABLE')
@@ -297,7 +298,7 @@ describe('an expulsion', () => {
     const [a, b] = await meshWith('call')
     const x = await start({ invite: await a.invite(), ...guest })
     await isWhole([a, b, x])
-    await Promise.all([a.close(), x.close()])
+    await Promise.all([a[CLOSE](), x[CLOSE]()])
     const codes: string[] = []
     b.on('warning', ({ code }) => codes.push(code))
     const trust: Trust = { ...showing(createSecret()), refusalOf: async () => 'EXPELLED' }
@@ -310,7 +311,7 @@ describe('an expulsion', () => {
     const [a, b] = await meshWith('admin')
     const x = await start({ name: 'x', invite: await a.invite(), ...guest })
     await isWhole([a, b, x])
-    await x.close()
+    await x[CLOSE]()
     await a.expel('x')
     const { meshKey } = decodeInvite(await a.invite())
     const lurking = await attackers.start({
@@ -320,20 +321,20 @@ describe('an expulsion', () => {
     await isWhole([a, b])
     const [file, restored] = [join(tempDir(), 'backup'), tempDir()]
     await b.backupPeer(file)
-    await Promise.all([a.close(), b.close()])
+    await Promise.all([a[CLOSE](), b[CLOSE]()])
     await restoreBackup(file, restored)
     rmSync(join(b.dataDir, 'access.json'))
     for (const dataDir of [restored, b.dataDir]) {
       const node = await start({ dataDir })
       expect(await meets(lurking, node)).toBe('UNREACHABLE')
-      await node.close()
+      await node[CLOSE]()
     }
   })
 
   test('[recheck-guests]: ends a connection that the peer keeps without a link', async () => {
     const a = await start()
     const x = await start({ name: 'x', invite: await a.invite(), ...guest })
-    await x.close()
+    await x[CLOSE]()
     const { node, connect } = await startLibp2p({
       identity: await loadIdentity(join(x.dataDir, 'identity.key')),
       listen: [],

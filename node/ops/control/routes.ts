@@ -17,6 +17,7 @@ import {
   where,
 } from '../../../checkpoint/shapes.ts'
 import { LARGEST_PAGE } from '../../api/actor-list.ts'
+import type { CLOSE } from '../../api/close.ts'
 import { CallCancelledError } from '../../api/errors.ts'
 import type { IndexRange } from '../../api/indexes.ts'
 import type { KvEntry } from '../../api/kv.ts'
@@ -85,7 +86,7 @@ export type ControlledNode = Pick<
   | 'kv'
   | 'leave'
   | 'on'
-  | 'close'
+  | typeof CLOSE
 > & { readonly readiness: { readonly whyUnproven: string | undefined } }
 
 type Readers = Readonly<Record<string, (value: unknown) => unknown>>

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { CLOSE } from '../../api/close.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { Actor, createNode, index, type Workflow } from '../../index.ts'
 import { CHROMIUM } from '../../test-support/chromium.ts'
@@ -74,7 +75,7 @@ beforeAll(async () => {
   await node.actor(Note, 'b').write('<b>bold</b>')
 }, 60_000)
 afterAll(async () => {
-  await node.close()
+  await node[CLOSE]()
   rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
 })
 

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
+import { CLOSE } from '../../api/close.ts'
 import type { MeshNode, NodeOptions } from '../../api/node.ts'
 import { Actor, createNode, index } from '../../index.ts'
 import { CHROMIUM } from '../../test-support/chromium.ts'
@@ -85,7 +86,7 @@ describe.skipIf(CHROMIUM === undefined)('the table of states', () => {
   afterEach(() => expect(wrong).toEqual([]))
   afterAll(async () => {
     await browser?.close()
-    await Promise.all(nodes.map((node) => node.close()))
+    await Promise.all(nodes.map((node) => node[CLOSE]()))
     rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
   })
 

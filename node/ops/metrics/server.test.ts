@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { type Logger, pino } from 'pino'
 import { afterEach, expect, test } from 'vitest'
 import { callEnded } from '../../api/channels.ts'
+import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../../index.ts'
 import { readExposition, type Sample } from './test-support/exposition.ts'
 
@@ -37,7 +38,7 @@ const hanging = Promise.withResolvers<void>()
 const open: { readonly node: MeshNode; readonly dir: string }[] = []
 afterEach(async () => {
   for (const { node, dir } of open.splice(0)) {
-    await node.close()
+    await node[CLOSE]()
     rmSync(dir, { recursive: true, force: true })
   }
 })
@@ -169,7 +170,7 @@ test('it says whether it is alive and ready, and ends with the node', async () =
   expect(await get('/livez')).toBe('200 ok\n')
   expect(await get('/readyz')).toBe('200 ok\n')
   expect(await get('/')).toBe('404 there is /metrics, /livez, /readyz, /servingz\n')
-  await node.close()
+  await node[CLOSE]()
   await expect(fetch(`${url}/livez`)).rejects.toThrow()
 })
 
@@ -183,9 +184,9 @@ test('after a loss, the others are not ready but go on serving, and the last one
     (await fetch(`${a.url}/servingz`)).status,
   ]
   await expect.poll(statuses, { timeout: 20_000 }).toEqual([200, 200])
-  await c.node.close()
+  await c.node[CLOSE]()
   expect(await statuses()).toEqual([503, 200])
-  await b.node.close()
+  await b.node[CLOSE]()
   expect(await a.node.leave()).toEqual({ handedOver: false })
   expect(await (await start()).node.leave()).toEqual({ handedOver: true })
 })

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
+import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions } from '../../index.ts'
 
 class Cart extends Actor<{ lines: string[] }> {
@@ -42,7 +43,7 @@ const open: MeshNode[] = []
 const dirs: string[] = []
 afterEach(async () => {
   ship?.()
-  await Promise.all(open.splice(0).map((node) => node.close()))
+  await Promise.all(open.splice(0).map((node) => node[CLOSE]()))
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
 })
 

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
+import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode } from '../../index.ts'
 import { realClock } from '../../ports/real-world.ts'
 import { Background } from '../../scheduling/background.ts'
@@ -25,7 +26,7 @@ test('the warning names what has blocked the event loop', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'blocks-'))
   const node = await createNode({ dataDir, actors: { Report } })
   onTestFinished(async () => {
-    await node.close()
+    await node[CLOSE]()
     rmSync(dataDir, { recursive: true, force: true })
   })
   let told = ''

@@ -5,6 +5,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFi
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, test, vi } from 'vitest'
+import { CLOSE } from '../../api/close.ts'
 import type { MeshNode, NodeOptions } from '../../api/node.ts'
 import { Actor, createNode } from '../../index.ts'
 
@@ -19,7 +20,7 @@ class Counter extends Actor<{ count: number }> {
 const open = new Set<MeshNode>()
 const dirs: string[] = []
 afterEach(async () => {
-  await Promise.all([...open].map((node) => node.close()))
+  await Promise.all([...open].map((node) => node[CLOSE]()))
   open.clear()
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
 })
@@ -37,7 +38,7 @@ async function start(dataDir: string, options: Partial<NodeOptions> = {}): Promi
 }
 
 async function stop(...nodes: readonly MeshNode[]): Promise<void> {
-  await Promise.all(nodes.map((node) => node.close()))
+  await Promise.all(nodes.map((node) => node[CLOSE]()))
   for (const node of nodes) open.delete(node)
 }
 

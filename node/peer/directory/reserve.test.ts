@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { temporaryDirectory } from '../../../checkpoint/store/test-support/temporary-directory.ts'
+import { CLOSE } from '../../api/close.ts'
 import { createNode } from '../../on-demand.ts'
 import { problemOf } from '../../web/http/problems.ts'
 import { ReservedPorts } from '../platform/reserved-ports.ts'
@@ -27,7 +28,7 @@ test('a full disk shows in the status, the metrics, the readiness and the answer
     metrics,
     diskReserveBytes: 1e15,
   })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   const page = async (path: string): Promise<string> => (await fetch(`http://${metrics}/${path}`)).text()
   const error = await node.kv.put('key', 1).catch((thrown: unknown) => thrown)
   expect(problemOf(error, 'unknown')).toMatchObject({ status: 507, code: 'DISK_FULL', executed: 'no' })

@@ -9,6 +9,7 @@ import { chromium, type Page } from 'playwright-core'
 import { build } from 'rolldown'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
+import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode, type MeshNode } from '../../index.ts'
 import { CHROMIUM } from '../../test-support/chromium.ts'
 import { createGateway, type Expose, type GatewayUser, USER } from '../http/index.ts'
@@ -74,7 +75,7 @@ test.skipIf(CHROMIUM === undefined)(
     const nodes: MeshNode[] = []
     const servers: Server[] = []
     onTestFinished(async () => {
-      await Promise.all(nodes.map((node) => node.close()))
+      await Promise.all(nodes.map((node) => node[CLOSE]()))
       rmSync(root, { recursive: true, force: true, maxRetries: 3 })
     })
     async function start(at: number, invite?: string): Promise<void> {

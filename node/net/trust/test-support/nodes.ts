@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, onTestFinished, vi } from 'vitest'
+import { CLOSE } from '../../../api/close.ts'
 import { MeshDriver } from '../../../driver/driver.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions, type Role } from '../../../index.ts'
 import type { Network } from '../../../ports/ports.ts'
@@ -36,7 +37,7 @@ export async function start(options: Partial<NodeOptions> = {}): Promise<MeshNod
   vi.spyOn(MeshDriver.prototype, 'start')
   const logger = pino({ level: 'silent' })
   const node = await createNode({ dataDir: tempDir(), actors: { Counter }, logger, keep: true, ...options })
-  onTestFinished(() => node.close())
+  onTestFinished(() => node[CLOSE]())
   return node
 }
 

@@ -7,6 +7,7 @@ import type { MigrationStatus } from '../../../../mesh/registry/migrations.ts'
 import { groupLetters } from '../../../actors/system/letter-groups.ts'
 import type { ActorClass } from '../../../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../../../api/actor-options.ts'
+import { CLOSE } from '../../../api/close.ts'
 import type { ConsumerStatus } from '../../../api/consumers.ts'
 import type { DeadLetter } from '../../../api/dead-letters.ts'
 import { CallCancelledError } from '../../../api/errors.ts'
@@ -352,7 +353,7 @@ export class FakeNode implements MeshNode {
     this.#stopped()
     return { handedOver: true }
   }
-  async close(): Promise<void> {
+  async [CLOSE](): Promise<void> {
     this.asked.push('close')
     this.#stopped()
   }

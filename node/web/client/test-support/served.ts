@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
+import { CLOSE } from '../../../api/close.ts'
 import { Actor, createNode, PublicError } from '../../../index.ts'
 import { type Access, createGateway, type GatewayLimits, USER } from '../../http/index.ts'
 import { type ClientOptions, createClient } from '../index.ts'
@@ -55,7 +56,7 @@ class Room extends Actor<{ said: { from: string; text: string }[] }, { user: Use
 const dataDir = mkdtempSync(join(tmpdir(), 'client-'))
 const node = await createNode({ dataDir, actors: { Room } })
 afterAll(async () => {
-  await node.close()
+  await node[CLOSE]()
   rmSync(dataDir, { recursive: true, force: true, maxRetries: 3 })
 })
 
