@@ -44,7 +44,7 @@ function faultsOf(line: string): readonly string[] {
 }
 
 const commandLinesIn = (text: string): readonly string[] =>
-  [...text.matchAll(COMMAND_LINE)].map(([, line]) => line!)
+  [...text.replaceAll(/\$\{invocation\(.*?\)\}/g, 'mesh').matchAll(COMMAND_LINE)].map(([, line]) => line!)
 
 test('the commands that are named exist, with their flags', () => {
   const lines = files.flatMap(({ path, text }) => commandLinesIn(text).map((line) => ({ path, line })))

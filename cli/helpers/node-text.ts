@@ -86,8 +86,8 @@ export function startText({ node, types, env, isVerbose, archive }: StartText): 
   )
   const add =
     role !== 'admin'
-      ? `To add a peer, run "${invocation(env)} invite" on an admin, such as the first peer.\n`
-      : `To add a peer, run "${invocation(env)} invite --data-dir ${quote(node.dataDir)}": it prints the command.\n`
+      ? `To add a peer, run "${invocation(env)} members invite" on an admin, such as the first peer.\n`
+      : `To add a peer, run "${invocation(env)} members invite --data-dir ${quote(node.dataDir)}": it prints the command.\n`
   const reach = next
     ? `This peer listens on this machine only. For peers elsewhere, start it with ${LISTEN_FOR_ALL}.\n`
     : ''
