@@ -46,7 +46,7 @@ const LONG_MESHES = [
   'node/ops/dash/{dash,states}.test.ts',
   'node/peer/{founder,founding,directory/moved-directory}.test.ts',
   'node/web/client/browser.test.ts',
-  'node/net/trust/{encryption,roles,trust}.test.ts',
+  'node/net/trust/{roles,trust}.test.ts',
   'testnet/{archive,backup,culprits,definition,faults,history,isolation,kv,live-list,missing-links,task-queue,testnet,upgrade}.test.ts',
   'testnet/{disk,packets}/*.test.ts',
 ]

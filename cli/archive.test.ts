@@ -124,19 +124,21 @@ test('a restore says which moment it got, and its advice for taking the archive 
   expect((await mesh('archive', 'verify')).out).toMatch(/^timeline 1 .+\n.+\ntimeline 2 /)
 })
 
-test('an encrypted backup file is verified with its key, and without a mesh', async () => {
+test('an encrypted backup file is read only with its key, also without a mesh', async () => {
   const [cwd, key] = [tempDir(), '7'.repeat(64)]
-  const { node } = await start({ encryption: { key } })
+  const { node, mesh } = await start({})
   await node.actor(Counter, 'a').add()
-  await node.backup(join(cwd, 'a.backup'))
-  writeFileSync(join(cwd, 'key'), key, { mode: 0o600 })
+  const [file, keyFile] = [join(cwd, 'a.backup'), join(cwd, 'key')]
+  writeFileSync(keyFile, key, { mode: 0o600 })
+  expect((await mesh('backup', file, '--key-file', keyFile)).code).toBe(0)
+  const fromFile = ['actors', 'restore', 'Counter', '--source', file, '--dry-run']
+  expect((await mesh(...fromFile)).err).toContain('needs its key')
+  expect((await mesh(...fromFile, '--key-file', keyFile)).code).toBe(0)
   expect((await cli(['archive', 'verify', 'a.backup'], { cwd })).code).not.toBe(0)
-  expect(await cli(['archive', 'verify', 'a.backup', '--encryption-key-file', 'key'], { cwd })).toMatchObject(
-    {
-      code: 0,
-      out: expect.stringMatching(/^backup of mesh /),
-    },
-  )
+  expect(await cli(['archive', 'verify', 'a.backup', '--key-file', 'key'], { cwd })).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/^backup of mesh /),
+  })
 })
 
 test('a store that refuses is reported, the peer stays ready, and no credential is shown', async () => {
@@ -212,7 +214,7 @@ test.each([
   [['restore', 'a.backup', 'Counter/a', '--at', '5m'], 'mesh actors restore Counter/a --at'],
   [['restore', 'a.backup', 'Counter/a', '--take-over'], 'for a whole mesh'],
   [['restore', 'a.backup', '--at', 'yesterday'], 'is not a time'],
-  [['archive', 'verify', '--encryption-key-file', 'key'], 'uses its own keys'],
+  [['archive', 'verify', '--key-file', 'key'], 'uses its own key'],
 ])('%j is refused with advice', async (argv, advice) => {
   expect(await cli(argv)).toMatchObject({ code: 2, err: expect.stringContaining(advice) })
 })

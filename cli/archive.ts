@@ -5,10 +5,10 @@ import type { ArchiveVerified, VerifiedTimeline } from '../node/api/archive.ts'
 import { verifyArchive } from '../node/on-demand.ts'
 import {
   archiveFacts,
-  encryptionOf,
   gapText,
   iso,
   type KeyOptions,
+  keyOf,
   size,
   sourceOf,
   withProgress,
@@ -31,19 +31,17 @@ const verifyCommand: CommandSpec = {
   details:
     'Without an address, the running peer reads its own archive, and the mesh uploads again what is damaged and still in use. With a directory, s3://bucket/prefix or a backup file, no mesh is needed. It exits with 1 if an object is missing, damaged or forged.',
   options: (command) => {
-    command.option('--encryption-key-file <file>', 'with an address: the key, as for "mesh node"')
+    command.option('--key-file <file>', 'with an address: a file with its key')
   },
   async run(run) {
     const [address] = run.args
-    const { dataDir, encryptionKeyFile } = run.options<KeyOptions>()
+    const { dataDir, keyFile } = run.options<KeyOptions>()
     const isGiven = typeof address === 'string'
-    if (!isGiven && encryptionKeyFile !== undefined)
-      throw new UsageError(
-        'the running node uses its own keys. Leave --encryption-key-file out, or give an address',
-      )
+    if (!isGiven && keyFile !== undefined)
+      throw new UsageError('the running node uses its own key. Leave --key-file out, or give an address')
     const verified = await withProgress(run, 'verifying', (onProgress) =>
       isGiven
-        ? verifyArchive(sourceOf(run, address), { ...encryptionOf(run), onProgress })
+        ? verifyArchive({ url: sourceOf(run, address), ...keyOf(run) }, { onProgress })
         : run.services.control(dataDir).verifyArchive(onProgress),
     )
     run.print(verified, () => verifiedText(verified, !isGiven))

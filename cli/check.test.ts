@@ -360,30 +360,22 @@ test('a peer without the class does not pass its indexes off as new', async () =
   expect((await cli([...argv, '--old', argv[1]!])).code).toBe(0)
 })
 
-test('the real command checks an encrypted mesh, bounds its report, and leaves no file', async () => {
+test('the real command checks a mesh whose archive has a key, bounds its report, and leaves no file', async () => {
   const key = '7'.repeat(64)
-  const { node, mesh } = await stage({ encryption: { key } })
+  const { node } = await stage({ archive: { url: tempDir(), key } })
   for (let n = 0; n < 9; n++) await node.actor(Account, `kid-${n}`).set(`kid-${n}@example.com`, 9)
   const release = account(`
     static version = 1
     static migrate(state) { console.log('migrating'); if (state.age < 10) throw new Error('too young'); return state }`)
-  expect(await mesh(release)).toMatchObject({
-    code: 2,
-    err: expect.stringContaining('--encryption-key-file'),
-  })
-
-  const [keyFile, TMPDIR] = [join(tempDir(), 'key'), tempDir()]
+  const [backup, keyFile, TMPDIR] = [join(tempDir(), 'backup'), join(tempDir(), 'key'), tempDir()]
   writeFileSync(keyFile, key, { mode: 0o600 })
+  await node.backup(backup)
+  const ofBackup = ['check', moduleWith(release), '--backup', backup]
+  expect(await cli(ofBackup)).toMatchObject({ code: 2, err: expect.stringContaining('--key-file') })
+  expect((await cli([...ofBackup, '--key-file', keyFile])).code).toBe(15)
+
   const bin = fileURLToPath(new URL('../bin/mesh.mjs', import.meta.url))
-  const argv = [
-    bin,
-    'check',
-    moduleWith(release),
-    '--data-dir',
-    node.dataDir,
-    '--encryption-key-file',
-    keyFile,
-  ]
+  const argv = [bin, 'check', moduleWith(release), '--data-dir', node.dataDir]
   const [code, out] = await new Promise<[unknown, string]>((resolve) =>
     execFile(process.execPath, argv, { env: { ...process.env, TMPDIR } }, (error, out) =>
       resolve([error?.code, out]),

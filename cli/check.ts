@@ -1,16 +1,17 @@
 // `mesh check`: tries a release on all states, and changes nothing. The states always come from a backup: a running mesh
 // writes a temporary one. Then the old release says which rows it makes of them, and the new one is tried.
 
+import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { typeOfActor } from '../mesh/ids.ts'
 import { Findings } from '../node/actors/check/findings.ts'
 import type { Outline } from '../node/actors/check/rows.ts'
-import { readKeys } from '../node/adapters/secret-files.ts'
+import { type KeyOptions, keyOf } from './helpers/archive-text.ts'
 import { checkText } from './helpers/check-text.ts'
 import { ReleaseThread, type StatesToTry } from './helpers/check-thread.ts'
-import { argument, type CommandSpec, type CommonOptions, collect, type Run } from './helpers/command.ts'
+import { argument, type CommandSpec, collect, type Run } from './helpers/command.ts'
 import { ActorsModuleError, UsageError } from './helpers/errors.ts'
 import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
 import { parseDuration } from './helpers/parse.ts'
@@ -18,11 +19,10 @@ import { parseDuration } from './helpers/parse.ts'
 /** Enough to load a large app on a busy machine. A peer would have given up on such a start long before. */
 const TIMEOUT_MS = 30_000
 
-interface Options extends CommonOptions {
+interface Options extends KeyOptions {
   readonly backup?: string
   readonly old?: string
   readonly type?: readonly string[]
-  readonly encryptionKeyFile?: string
   readonly timeout?: number
 }
 
@@ -39,7 +39,7 @@ It exits with ${EXIT.unfit} if it has found problems. Any other code but 0 means
       .option('--backup <file>', 'take the states from this backup; no node needs to run')
       .option('--old <module>', 'the release to compare index rows with (default: that of the running node)')
       .option('--type <type>', 'check only this type; repeatable', collect)
-      .option('--encryption-key-file <file>', 'the key of an encrypted mesh or backup, as for "mesh node"')
+      .option('--key-file <file>', 'with --backup: a file with its key')
       .option(
         '--timeout <duration>',
         'how long the release may take to load, or for one actor (default: 30s)',
@@ -66,36 +66,35 @@ It exits with ${EXIT.unfit} if it has found problems. Any other code but 0 means
   },
 }
 
+type Backup = StatesToTry['backup']
 type StartRelease = (module: string, flag: string, only: readonly string[]) => ReleaseThread
 
 function threadFor({ io, options }: Run, ...[module, flag, only]: Parameters<StartRelease>): ReleaseThread {
-  const { encryptionKeyFile: keyFile, timeout = TIMEOUT_MS } = options<Options>()
-  const encryption =
-    keyFile === undefined ? undefined : readKeys('--encryption-key-file', resolve(io.cwd, keyFile))
-  return new ReleaseThread(
-    { module, flag, cwd: io.cwd, only, ...(encryption && { encryption }) },
-    timeout,
-    io.err,
-  )
+  const { timeout = TIMEOUT_MS } = options<Options>()
+  return new ReleaseThread({ module, flag, cwd: io.cwd, only }, timeout, io.err)
 }
 
 async function check(run: Run, directory: string, start: StartRelease): Promise<ExitCode> {
-  const { backup, old, type: only = [] } = run.options<Options>()
+  const { backup, keyFile, old, type: only = [] } = run.options<Options>()
+  if (backup === undefined && keyFile !== undefined)
+    throw new UsageError('a running mesh needs no key for a check. Leave --key-file out, or give --backup')
   const module = argument(run, 0)
   const release = start(module, 'the release', only)
   const outline = await release.load()
   const unknown = only.find((wanted) => !outline.some(({ type }) => type === wanted))
   if (unknown !== undefined) throw new UsageError(`--type: ${module} has no class ${unknown}`)
 
-  const file = backup === undefined ? join(directory, 'states.mesh') : resolve(run.io.cwd, backup)
-  if (backup === undefined) await backUp(run, file)
+  const states =
+    backup === undefined ? await backUp(run, directory) : { url: resolve(run.io.cwd, backup), ...keyOf(run) }
   const findings = new Findings(outline)
   const types = outline.map(({ type }) => type)
-  if (old !== undefined) await tryOldRelease(start(old, '--old', types), { file, directory }, findings)
-  if (backup === undefined) await askRunningNode(run, file, old === undefined ? outline : undefined, findings)
+  if (old !== undefined)
+    await tryOldRelease(start(old, '--old', types), { backup: states, directory }, findings)
+  if (backup === undefined)
+    await askRunningNode(run, states, old === undefined ? outline : undefined, findings)
 
   let at: number | undefined
-  const crash = await release.try({ file, directory }, (message) => {
+  const crash = await release.try({ backup: states, directory }, (message) => {
     if (message.t === 'tried') findings.addTrial(message.trial)
     if (message.t !== 'head') return
     at = message.at
@@ -113,13 +112,11 @@ async function check(run: Run, directory: string, start: StartRelease): Promise<
   return report.ok ? EXIT.ok : EXIT.unfit
 }
 
-async function backUp(run: Run, file: string): Promise<void> {
-  const { dataDir, encryptionKeyFile } = run.options<Options>()
-  const node = run.services.control(dataDir)
-  const { encryption } = await node.send('GET /v1/status')
-  if (encryption && encryptionKeyFile === undefined)
-    throw new UsageError('this mesh is encrypted, and a check reads its states. Give --encryption-key-file')
-  await node.send('POST /v1/backup', { file })
+/** The key is never stored, so the file is of no use if a killed command leaves it behind. */
+async function backUp(run: Run, directory: string): Promise<Backup> {
+  const [file, key] = [join(directory, 'states.mesh'), randomBytes(32).toString('hex')]
+  await run.services.control(run.options().dataDir).send('POST /v1/backup', { file, key })
+  return { url: file, key }
 }
 
 async function tryOldRelease(old: ReleaseThread, states: StatesToTry, findings: Findings): Promise<void> {
@@ -139,9 +136,14 @@ async function tryOldRelease(old: ReleaseThread, states: StatesToTry, findings: 
 }
 
 /** For the migrations that it knows of, and for its rows of the indexes in `compared`. */
-function askRunningNode(run: Run, file: string, compared: Outline | undefined, findings: Findings) {
+function askRunningNode(
+  run: Run,
+  { url: file, key }: Backup,
+  compared: Outline | undefined,
+  findings: Findings,
+) {
   const types = compared?.flatMap(({ type, indexes }) => (indexes.length > 0 ? type : [])) ?? []
-  return run.services.control(run.options().dataDir).rows({ file, types }, (line) => {
+  return run.services.control(run.options().dataDir).rows({ file, key, types }, (line) => {
     if ('actor' in line) return findings.addOldRows(line.actor, line.rows)
     if (compared !== undefined) findings.addOldRelease(line.outline)
     for (const { type, version } of line.migrating) findings.addMigration(type, version)

@@ -19,14 +19,6 @@ test('status for people and for programs', async () => {
   expect(JSON.parse((await cli(['status', '--json'], { node })).out)).toEqual(node.status())
 })
 
-test('status says how far a change of the encryption key is', async () => {
-  const node = await fakeNode()
-  const encryption = { keyId: 'c0ffee', stage: 'rewriting', actorsLeft: 2, detail: '2 to go' } as const
-  node.currentStatus = { ...node.currentStatus, encryption }
-  const { out } = await cli(['status'], { node })
-  expect(out.match(/^key.*/gm)).toEqual(['key        id c0ffee, rewriting', 'key: 2 to go'])
-})
-
 test('status has a note about a risk that is intended', async () => {
   const node = await fakeNode()
   const risk = { peers: [], text: 'only shop-1 keeps copies', intended: true }

@@ -1,6 +1,5 @@
 // `mesh import` against real nodes. testnet/in-process/import.test.ts has what an import does to one actor.
 
-import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -48,7 +47,7 @@ function fileWith(text: string): string {
 
 const lineOf = (name: string, email: string) => JSON.stringify({ name, version: 0, state: { email } })
 
-test('an export makes the same actors in an empty mesh that is encrypted', async () => {
+test('an export makes the same actors in an empty mesh', async () => {
   const from = await stage()
   const data = [
     new Map<unknown, unknown>([[1n, new Set([undefined, new Date(5)])]]),
@@ -58,7 +57,7 @@ test('an export makes the same actors in an empty mesh that is encrypted', async
   await from.node.actor(Account, 'ada', 'CHF').set('a@x', data)
   await from.node.actor(Account, 'bob').set('b@x', from.node.actor(Account, 'cy', 'USD'))
   const { out } = await from.mesh('export Account')
-  const { node, mesh } = await stage({ encryption: { key: randomBytes(32) } })
+  const { node, mesh } = await stage()
   expect(await mesh('import Account', out)).toEqual({ code: 0, out: 'imported 2 actors\n', err: '' })
   expect(await node.actor(Account, 'ada').get()).toStrictEqual({ email: 'a@x', data, currency: 'CHF' })
   const cy = (await node.actor(Account, 'bob').get()).data as { get(): unknown }

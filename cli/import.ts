@@ -89,7 +89,7 @@ To repair an actor, also one that cannot start:
   },
 }
 
-/** A pipe can be read only once. It is kept in memory, because no disk should get the states of an encrypted mesh unasked. */
+/** A pipe can be read only once. It is kept in memory, because no disk should get the states unasked. */
 async function sourceOf({
   args: [, given],
   io,

@@ -249,25 +249,33 @@ test('an unreadable secret file is a usage error', async () => {
   expect((await cli(['node', '--secret-file', 'empty'], { cwd })).code).toBe(2)
 })
 
-test('an encryption key is taken from a file that only its owner can read', async () => {
+test('the key of the archive is taken from a file that only its owner can read', async () => {
   const cwd = tempDir()
   const key = join(cwd, 'key')
   writeFileSync(key, `${'5e'.repeat(32)}\n`, { mode: 0o600 })
-  const { run, options } = await started(['--encryption-key-file', 'key'], { cwd })
-  expect(options.encryption).toEqual({ key: '5e'.repeat(32), previous: [] })
+  const { run, options } = await started(['--archive', '/archive', '--archive-key-file', 'key'], { cwd })
+  expect(options.archive).toEqual({ url: '/archive', key: '5e'.repeat(32) })
   run.signal()
   await run.exit
-  writeFileSync(key, 'new\r\nold\n\nolder\n')
-  const changing = await started(['--encryption-key-file', 'key'], { cwd })
-  expect(changing.options.encryption).toEqual({ key: 'new', previous: ['old', 'older'] })
-  changing.run.signal()
-  await changing.run.exit
+  const variables = { MESH_ARCHIVE: '/archive', MESH_ARCHIVE_KEY_FILE: key }
+  const byVariables = await started([], { env: variables })
+  expect(byVariables.options.archive).toEqual(options.archive)
+  byVariables.run.signal()
+  await byVariables.run.exit
+  for (const [env, advice] of [
+    [{ MESH_ARCHIVE_KEY_FILE: key }, 'there is no archive'],
+    [{ ...variables, MESH_ARCHIVE_KEY_FILE: '' }, 'is empty'],
+    [{ MESH_ENCRYPTION_KEY_FILE: key }, 'an encrypted volume'],
+  ] as const)
+    expect(await cli(['node'], { env })).toMatchObject({ code: 2, err: expect.stringContaining(advice) })
   for (const mode of [0o640, 0o604, 0o644]) {
     chmodSync(key, mode)
-    const refused = await cli(['node', '--encryption-key-file', 'key'], { cwd })
+    const refused = await cli(['node', '--archive', '/archive', '--archive-key-file', 'key'], { cwd })
     expect([refused.code, refused.err]).toEqual([2, expect.stringContaining('chmod 600')])
   }
-  expect((await cli(['node', '--encryption-key-file', 'none'], { cwd })).err).toContain('there is no file')
+  expect((await cli(['node', '--archive', '/archive', '--archive-key-file', 'none'], { cwd })).err).toContain(
+    'there is no file',
+  )
 })
 
 test('a secret of another user may be readable by its group, as Kubernetes and systemd provide it', async () => {
@@ -277,11 +285,11 @@ test('a secret of another user may be readable by its group, as Kubernetes and s
   const user = vi.spyOn(process, 'getuid').mockReturnValue(process.getuid!() + 1)
   onTestFinished(() => user.mockRestore())
   chmodSync(file, 0o440)
-  const { run } = await started(['--encryption-key-file', file, '--secret-file', file])
+  const { run } = await started(['--archive', '/archive', '--archive-key-file', file, '--secret-file', file])
   expect(run.out()).not.toContain('warning')
   for (const mode of [0o460, 0o444]) {
     chmodSync(file, mode)
-    expect((await cli(['node', '--encryption-key-file', file])).code).toBe(2)
+    expect((await cli(['node', '--archive', '/archive', '--archive-key-file', file])).code).toBe(2)
   }
 })
 

@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { Option } from 'commander'
 import { checkAddress } from '../checkpoint/archive/address.ts'
 import { archiveIn, inviteIn, LEAVE_TIMEOUT_MS, parseBytes } from '../node/adapters/environment.ts'
-import { readKeys, readSecret } from '../node/adapters/secret-files.ts'
+import { readSecret } from '../node/adapters/secret-files.ts'
 import type { ArchiveOptions } from '../node/api/archive.ts'
 import { CLOSE } from '../node/api/close.ts'
 import type { MeshNode, NodeOptions } from '../node/api/node.ts'
@@ -35,7 +35,6 @@ interface Options extends CommonOptions {
   readonly invite?: string
   readonly inviteFile?: string
   readonly secretFile?: string
-  readonly encryptionKeyFile?: string
   readonly name?: string
   readonly labels?: Readonly<Record<string, string>>
   readonly resources?: Readonly<Record<string, number>>
@@ -47,6 +46,7 @@ interface Options extends CommonOptions {
   readonly diskReserve?: string
   readonly retained?: string
   readonly archive?: string
+  readonly archiveKeyFile?: string
   readonly archiveDays?: string
   readonly archiveRestore?: boolean
   readonly metrics?: string
@@ -115,10 +115,6 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       )
       .option('--secret-file <file>', 'a file with the secret of the mesh')
       .option(
-        '--encryption-key-file <file>',
-        'a file with the key that encrypts the data of actors, and previous keys on further lines; only its owner may be able to read it',
-      )
-      .option(
         '--moved',
         'confirms that the data directory was copied, and that the original will never run again',
         false,
@@ -146,6 +142,10 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
         '--archive <address>',
         'back the mesh up continuously to a directory, or to s3://bucket/prefix; give all hosts the same (default: MESH_ARCHIVE)',
       )
+      .option(
+        '--archive-key-file <file>',
+        'a file with the key that encrypts the archive and backups; only its owner may be able to read it (default: MESH_ARCHIVE_KEY_FILE)',
+      )
       .option('--archive-days <n>', 'how far back it can be restored (default: MESH_ARCHIVE_DAYS, or 7)')
       .option(
         '--archive-restore',
@@ -166,7 +166,10 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
     const page = pageFolder(options, options.dataDir, run.io.cwd)
     const log = nodeLog(run.io, options)
     const invite = await inviteOf(options, run.io, log)
-    const archive = archiveIn(run.io.env, options)
+    const archive = archiveIn(run.io.env, {
+      ...options,
+      ...(options.archiveKeyFile && { archiveKeyFile: resolve(run.io.cwd, options.archiveKeyFile) }),
+    })
     const wanted = {
       ...nodeOptions(options, log, run.io),
       ...(archive && { archive }),
@@ -233,9 +236,6 @@ function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOpti
     },
     ...(options.secretFile !== undefined && {
       secret: readSecret('--secret-file', resolve(cwd, options.secretFile), log.command),
-    }),
-    ...(options.encryptionKeyFile !== undefined && {
-      encryption: readKeys('--encryption-key-file', resolve(cwd, options.encryptionKeyFile)),
     }),
     ...(listen !== undefined && { listen }),
     ...(announce !== undefined && { announce }),

@@ -5,14 +5,7 @@ import { checkAddress } from '../checkpoint/archive/address.ts'
 import type { RestoreOutcome } from '../node/api/node.ts'
 import { restoreBackup } from '../node/on-demand.ts'
 import { quote } from '../node/peer/shell-quote.ts'
-import {
-  encryptionOf,
-  gapText,
-  iso,
-  type KeyOptions,
-  sourceOf,
-  withProgress,
-} from './helpers/archive-text.ts'
+import { gapText, iso, type KeyOptions, keyOf, sourceOf, withProgress } from './helpers/archive-text.ts'
 import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
@@ -51,23 +44,23 @@ export const restoreCommand: CommandSpec = {
         false,
       )
       .option(
-        '--encryption-key-file <file>',
-        'the key of an encrypted backup, as for "mesh node"; it shows that nobody has changed the backup',
+        '--key-file <file>',
+        'a file with the key of the backup; it shows that nobody has changed the backup',
       )
   },
   async run(run) {
     const actor = run.args[1]
     if (typeof actor !== 'string') return restoreAll(run)
-    const { at, timeline, takeOver, encryptionKeyFile } = run.options<Options>()
+    const { at, timeline, takeOver, keyFile } = run.options<Options>()
     if (at !== undefined)
       throw new UsageError(
         `to take one actor back to a time, use "mesh actors restore ${quote(actor)} --at <time>"`,
       )
     if (timeline !== undefined || takeOver)
       throw new UsageError('--timeline and --take-over are for a whole mesh. Leave them out, or the actor')
-    if (encryptionKeyFile !== undefined)
+    if (keyFile !== undefined)
       throw new UsageError(
-        'for one actor, the running node uses its own keys. Leave --encryption-key-file out',
+        `with another key than that of the running node, use "mesh actors restore ${quote(actor)} --source <backup> --key-file <file>"`,
       )
     return restoreActor(run, actor)
   },
@@ -91,15 +84,16 @@ async function restoreAll(run: Run): Promise<undefined> {
     run.io.exit(EXIT.interrupted)
   })
   const restored = await withProgress(run, 'restoring', (onProgress) =>
-    restoreBackup(source, dataDir, { ...encryptionOf(run), at, timeline, takeOver, onProgress }),
+    restoreBackup({ url: source, ...keyOf(run) }, dataDir, { at, timeline, takeOver, onProgress }),
   ).finally(unlisten)
   run.print({ dataDir, ...restored }, () => restoredText(restored, checkAddress({ url: source }), options))
   return undefined
 }
 
 function restoredText(restored: RestoreOutcome, address: string, options: Options): string {
-  const { dataDir, encryptionKeyFile: keyFile, takeOver } = options
-  const start = `mesh node --data-dir ${quote(dataDir)}${keyFile === undefined ? '' : ` --encryption-key-file ${quote(keyFile)}`}`
+  const { dataDir, keyFile, takeOver } = options
+  const start = `mesh node --data-dir ${quote(dataDir)}`
+  const key = keyFile === undefined ? '' : ` --archive-key-file ${quote(keyFile)}`
   if (restored.kind === 'peer')
     return `${dataDir} is peer ${restored.peerId} again: start it with "${start}", and it gets its data from the others\n`
   const isFile = statSync(address, { throwIfNoEntry: false })?.isFile()
@@ -109,7 +103,7 @@ function restoredText(restored: RestoreOutcome, address: string, options: Option
   return [
     `${dataDir} is a new mesh with ${count(restored.actors, 'actor')}, as of ${iso(restored.at)}.\n`,
     earlierText(restored, options.at),
-    `Start its first peer with\n  ${start} --actors <module>${takeOver ? ` --archive ${quote(address)}` : ''}\n`,
+    `Start its first peer with\n  ${start} --actors <module>${takeOver ? ` --archive ${quote(address)}${key}` : ''}\n`,
     'and invite the others with "mesh members invite", or give them the mesh.secret of that directory.\n',
     'It is paused: no alarm, job, workflow or consumer runs until "mesh resume".\n',
     isFile ? '' : wrap(ofArchive),

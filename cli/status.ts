@@ -40,7 +40,7 @@ function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], name
   const links = Object.entries({ missing, relayed: status.relayedLinks.length }).flatMap(([kind, n]) =>
     n > 0 ? `${n} ${kind}` : [],
   )
-  const { encryption, retained } = status
+  const { retained } = status
   const lines = facts([
     ['peer', nameOf(status.peerId)],
     ['mesh', status.meshId || 'not reached yet'],
@@ -77,7 +77,6 @@ function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], name
     ],
     ...(status.copying ?? []).map((each) => ['copying', copyProgress(each)] as const),
     ...consumers.map((each) => ['consumer', consumerLine(each)] as const),
-    ...(encryption ? ([['key', `id ${encryption.keyId}, ${encryption.stage}`]] as const) : []),
     ...(links.length > 0
       ? ([['links', `${links.join(', ')}: "mesh doctor" says which, and why`]] as const)
       : []),
@@ -96,7 +95,6 @@ function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], name
   ])
   return (
     lines +
-    (encryption?.detail ? wrap(`key: ${encryption.detail}`, '  ', '') : '') +
     status.risks.map(({ intended, text }) => (intended ? wrap(`note: ${text}`, '  ', '') : '')).join('') +
     status.warnings.map((warning) => wrap(`warning: ${withNames(warning, nameOf)}`, '  ', '')).join('')
   )

@@ -14,7 +14,6 @@ import type { ProbeResult } from './input.ts'
 import type { StoreHardState } from './log-types.ts'
 import type { PeerDescription } from './membership/types.ts'
 import type { Parts } from './parts.ts'
-import { keyIdsOf } from './placement/candidates.ts'
 import type { PeerEntry } from './registry/types.ts'
 
 export interface AdmissionParts extends Parts {
@@ -106,10 +105,10 @@ export class Admission {
       types,
       capabilities,
       ...(resources && { resources }),
-      ...keyIdsOf(described),
       canHost,
       canKeep,
       ...(described.canArchive && { canArchive: true }),
+      ...(described.hasArchiveKey && { hasArchiveKey: true }),
     }
     const wanted = JSON.stringify(entry)
     if (isKnown && this.#admittedAs === wanted) return
@@ -134,8 +133,7 @@ export class Admission {
           const rival = follower.state?.peers.get(env.self)?.boot
           if (rival) this.#rival = { boot: rival, isNewer: true }
           else this.#beAnother()
-        } else if (result.why === 'wrong-key') env.emit({ type: 'keyRefused', detail: result.detail })
-        else if (result.why === 'not-storable' || result.why === 'class-conflict')
+        } else if (result.why === 'not-storable' || result.why === 'class-conflict')
           env.emit({ type: 'entryRefused', detail: result.detail })
         else if (result.why === 'boot-dead') fenced()
       },

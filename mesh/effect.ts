@@ -113,8 +113,6 @@ export type Effect =
   | { readonly type: 'event'; readonly event: MeshEvent }
   /** The directory is a copy or a restored backup, and its original is running, or may be. */
   | { readonly type: 'storeForeign'; readonly detail: string }
-  /** The mesh has another encryption key than this peer. */
-  | { readonly type: 'keyRefused'; readonly detail: string }
   /** This peer's name, labels or classes exceed the registry's limits, or a class does not fit its type's shards. */
   | { readonly type: 'entryRefused'; readonly detail: string }
   | { readonly type: 'stopAnnounced' }

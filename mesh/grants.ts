@@ -1,7 +1,7 @@
 // Which roles may send what to another peer. The receiver looks it up here, so a modified sender gains nothing.
 //
-// Before you add a row, ask what its answer shows. A host decrypts what it answers. So a rented disk that could query an
-// index would read in the clear what it stores encrypted (docs/adr/0083).
+// Before you add a row, ask what its answer shows, and to which roles. A caller must get no whole states, and a keeper
+// nothing but its copies (docs/adr/0083).
 //
 // - [closed-by-default] Each kind of message, command, request and frame has a row, and so has each of the mesh's own actor
 //   types. There is no default: a kind without a row does not compile.
@@ -110,8 +110,6 @@ export const GRANTS = {
     assign: 'head',
     compacted: 'head',
     clockSetBack: 'head',
-    useKey: 'head',
-    dropKey: 'head',
 
     invite: ADMINS,
     succeed: ADMINS,

@@ -117,7 +117,6 @@ export {
   UnserialisableStateError,
   UnsupportedPlatformError,
   WorkflowCancelledError,
-  WrongKeyError,
   WrongSecretError,
 } from './api/errors.ts'
 export type {
@@ -195,8 +194,8 @@ export type {
   ActorRecovered,
   ActorsRescue,
   AlarmFailure,
+  BackupOptions,
   BackupOutcome,
-  EncryptionStatus,
   EraseOptions,
   EraseOutcome,
   LeaveOutcome,

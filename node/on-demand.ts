@@ -16,7 +16,7 @@ export const loadPeerCode = () => importNative(() => import('./attach/process-no
  * admitted, and a returning peer at once (its mesh may still be starting). A joiner also waits up to two seconds for the
  * replicas that let the mesh survive a lost peer. A returning peer with classes that need dedicated shards waits up to five
  * seconds for the head to accept them; a later refusal closes the node. Rejects with DATA_DIR_IN_USE,
- * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, DATA_DIR_OTHER_FORMAT, WRONG_SECRET, WRONG_KEY, PORT_IN_USE,
+ * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, DATA_DIR_OTHER_FORMAT, WRONG_SECRET, PORT_IN_USE,
  * JOIN_FAILED, UNSUPPORTED_PLATFORM or BAD_INPUT. A founder rejects with DATA_DIR_EMPTY if its `archive` has a mesh, and with
  * MESH_UNAVAILABLE if it cannot read that. With `restore`, it rejects like {@link restoreBackup} instead of the former.
  */
@@ -32,7 +32,7 @@ export async function createNode<Actors extends ActorClasses>(
  * It is the first peer of a new mesh with a new secret, or that of the refused start, to which you can invite others. From a backup of a peer
  * (`node.backupPeer`), it is that peer, and returns to its mesh. Rejects with BAD_INPUT if something that the moment needs is
  * damaged or missing, with MESH_UNAVAILABLE if the bucket is away, and with DATA_DIR_IN_USE if the directory is not empty.
- * Nothing is changed then. An encrypted mesh needs `encryption`, and with that, only what was made with such a key is taken.
+ * Nothing is changed then. What was written with a key needs `{ url, key }`, also a file. With a key, nothing else is taken.
  */
 export async function restoreBackup(
   source: string | ArchiveAddress,
@@ -44,7 +44,7 @@ export async function restoreBackup(
 
 /**
  * Reads a whole archive or backup file, without a mesh, and names each object that is missing, damaged or forged. Rejects with
- * BAD_INPUT if there is none or a key is missing, and with MESH_UNAVAILABLE if the bucket is away.
+ * BAD_INPUT if there is none or it needs another `key`, and with MESH_UNAVAILABLE if the bucket is away.
  */
 export async function verifyArchive(
   source: string | ArchiveAddress,

@@ -1,7 +1,6 @@
 // A simulated mesh with an actor runtime on every peer, for directed scenarios. A test can find and move actors, and
 // can inspect, drop or repeat the frames of calls.
 
-import type { Cipher } from '../checkpoint/records/cipher.ts'
 import { anything } from '../checkpoint/shapes.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId, peerOfBoot, typeOfActor } from '../mesh/ids.ts'
 import type { JournalEntry, RegistryState, ShardEntry } from '../mesh/registry/types.ts'
@@ -22,7 +21,6 @@ import {
 import { DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE } from '../node/actors/type/reserved.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import { type MeshHandle, type RequestType, requestType } from '../node/driver/mesh-handle.ts'
-import { describeKeys } from '../node/net/trust/encryption-key.ts'
 import type { AlarmFailed, SendFailed } from '../node/ports/runtime-events.ts'
 import { SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
 import { seededRandom } from '../testnet/random.ts'
@@ -48,8 +46,6 @@ export interface ActorMeshOptions {
   readonly aheadMs?: (id: PeerId) => number
   readonly archive?: ArchiveInit
   readonly describe?: SimOptions['describe']
-  /** The encryption key of a peer, or its keys with the newest first. Called at each start of the peer. */
-  readonly cipher?: (id: PeerId) => Cipher | readonly Cipher[] | undefined
 }
 
 const JOURNAL_REQUESTS: ReadonlySet<object> = new Set([
@@ -96,8 +92,8 @@ export class ActorMesh {
           ...(options.aheadMs && { aheadMs: options.aheadMs }),
           describe: (id) => ({
             ...(options.archive && { canArchive: true }),
+            ...(options.archive?.key && { hasArchiveKey: true }),
             ...options.describe?.(id),
-            ...describeKeys(ciphersOf(options, id)),
           }),
           onStart: (peer) => self.#start(peer),
           capabilities: (id) => self.runtimes.get(id)!.capabilities,
@@ -236,7 +232,6 @@ export class ActorMesh {
       types,
       startThread: threads.start,
       limits: { idleMs: this.#options.idleMs ?? 0 },
-      ciphers: ciphersOf(this.#options, peer.id),
       archive: this.#options.archive,
       events: {
         sendFailed: (event) => void this.failed.push(event),
@@ -268,8 +263,6 @@ export class ActorMesh {
     })
   }
 }
-
-const ciphersOf = ({ cipher }: ActorMeshOptions, id: PeerId): readonly Cipher[] => [cipher?.(id) ?? []].flat()
 
 /** Segments that the registry no longer knows, so that nothing can be read from them [retire-only-unneeded]. */
 export function unreadable({ shards, journals }: RegistryState): string[] {

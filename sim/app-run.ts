@@ -111,7 +111,7 @@ export abstract class AppRun {
 
   /** The same from the archive. `at` is a time of the virtual clock. Resolves with the one that it got. */
   protected async restoreArchive(at: number): Promise<number> {
-    const reader = await ArchiveReader.open(this.archive!, {})
+    const reader = await ArchiveReader.open(this.archive!, undefined)
     const moment = await reader.moment(Math.max(EPOCH + at, reachOf(reader.catalog).oldest!))
     await this.#restore(moment, (journal) => reader.log(journal.key).scan(0, lengthOf(journal)))
     return moment.at - EPOCH

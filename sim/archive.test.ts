@@ -4,8 +4,6 @@
 import { expect, test, vi } from 'vitest'
 import { MemoryObjects } from '../checkpoint/archive/object-store.ts'
 import { type Timeline, Timelines } from '../checkpoint/archive/timelines.ts'
-import { Cipher } from '../checkpoint/records/cipher.ts'
-import { Keyring } from '../checkpoint/records/keyring.ts'
 import { stampOf } from '../checkpoint/records/records.ts'
 import type { PeerId } from '../mesh/ids.ts'
 import { ArchiveReader, reachOf } from '../node/actors/archive/archive-reader.ts'
@@ -33,7 +31,7 @@ async function archivedMesh(peers: number, options: ActorMeshOptions = {}, reten
     objects,
     now,
     status,
-    open: () => ArchiveReader.open(objects, {}),
+    open: () => ArchiveReader.open(objects, undefined),
     caughtUp: (time = now()) =>
       at.mesh.until('the archive has caught up', () => (status()?.newest ?? 0) > time),
   }
@@ -51,7 +49,6 @@ async function restored(at: ActorMesh, reader: ArchiveReader, time: number | und
   expect(blocks.filter(({ block }) => stampOf(block)! > moment.stamp)).toEqual([])
   const replayer = {
     makeRef: () => undefined,
-    cipher: reader.catalog.store.options.keys,
     pause: async () => {},
   }
   const tokensOf = async (name: string): Promise<readonly string[]> => {
@@ -194,7 +191,7 @@ test('[span-needs-all-logs]: what was retired in an outage and not retained is a
     tokens: [before.map(([token]) => token)],
   })
   expect((await restored(at, reader, undefined, 'a')).tokens[0]).toHaveLength(62)
-  expect((await verifyObjects(objects, {})).problems).toEqual([])
+  expect((await verifyObjects(objects, undefined)).problems).toEqual([])
   await at.mesh.clock.run(2000)
   for (const id of at.ids) expect(texts(id)).toMatch(/^the archive has a gap from .+ no host had retained/)
 })
@@ -242,32 +239,6 @@ test('what was erased leaves the archive after the retention', async () => {
   expect((await restored(at, await mesh.open(), undefined, 'a')).tokens).toEqual([['stays0', 'stays1']])
 })
 
-test('after a change of the key, the newest moment and the archiver need only the new one', async () => {
-  const [older, newer] = [1, 2].map((n) => new Cipher(Buffer.alloc(32, n))) as [Cipher, Cipher]
-  let ciphers = [older]
-  const mesh = await archivedMesh(3, { cipher: () => ciphers })
-  const { at, objects, status } = mesh
-  await write(mesh, 'old', 3)
-  await mesh.caughtUp()
-  const before = mesh.now()
-  ciphers = [newer, older]
-  await deploy(at)
-  await at.mesh.until('the key has changed', () =>
-    at.live.every(({ driver: { registry } }) => registry?.keyId === newer.keyId && !registry.keyChange),
-  )
-  await mesh.caughtUp()
-  ciphers = [newer]
-  await deploy(at)
-  await write(mesh, 'new', 1)
-  await mesh.caughtUp()
-  expect(status()).toMatchObject({ gaps: [], problem: undefined, timeline: 1 })
-  const readerWith = (...keys: Cipher[]) =>
-    ArchiveReader.open(objects, { keys: new Keyring(keys, () => undefined) })
-  expect((await restored(at, await readerWith(newer), undefined, 'a')).tokens[0]).toHaveLength(4)
-  await expect(restored(at, await readerWith(newer), before, 'a')).rejects.toThrow(older.keyId)
-  expect((await restored(at, await readerWith(newer, older), before, 'a')).tokens[0]).toHaveLength(3)
-})
-
 test('each byte is uploaded once, with few requests, and with none at rest', async () => {
   const mesh = await archivedMesh(3)
   const { at, objects, status, now } = mesh
@@ -294,7 +265,7 @@ test('[horizon-before-removal]: old logs expire, also at rest, and the oldest mo
   const seen: (readonly unknown[])[] = []
   objects.remove = async (names) => {
     await remove(names)
-    seen.push((await verifyObjects(objects, {})).problems)
+    seen.push((await verifyObjects(objects, undefined)).problems)
   }
   await write(mesh, 'old', 60)
   await at.mesh.clock.run(10_000)
@@ -357,7 +328,7 @@ test('[one-manifest-per-number]: an archiver that was frozen in a round finds th
   thawed.resolve()
   await write(mesh, 'third', 1)
   await mesh.caughtUp()
-  expect((await verifyObjects(objects, {})).problems).toEqual([])
+  expect((await verifyObjects(objects, undefined)).problems).toEqual([])
   expect((await restored(at, await mesh.open(), undefined, 'a')).tokens).toEqual([
     ['first0', 'first1', 'second', 'third0'],
   ])
@@ -580,7 +551,7 @@ test('[strays-expire]: what was uploaded without a manifest leaves the archive, 
   objects.isAway = false
   await at.mesh.clock.run(40_000)
   expect(strays.filter((name) => objects.objects.has(name))).toEqual([])
-  expect((await verifyObjects(objects, {})).problems).toEqual([])
+  expect((await verifyObjects(objects, undefined)).problems).toEqual([])
 })
 
 test('an erasure waits for a store that fails for a few seconds, and leaves no gap', async () => {
@@ -601,7 +572,7 @@ test('an erasure waits for a store that fails for a few seconds, and leaves no g
 })
 
 test('a timeline that is still written does not pass for ended when the one after it has expired', async () => {
-  const timelines = new Timelines(new MemoryObjects(), {})
+  const timelines = new Timelines(new MemoryObjects(), undefined)
   const begin = async () => (await timelines.begin(await timelines.all(), { meshId: 'mesh', at: 0 }))!
   const addManifest = (timeline: Timeline) => timelines.storeOf(timeline).putValue('manifests/0000000001', 0)
   const first = await begin()

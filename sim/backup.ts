@@ -15,7 +15,7 @@ export const takeBackup = (
   { backups }: Runtime,
 ): Promise<SimBackup> =>
   backups.withMoment(async (moment) => {
-    const filter = new BackupFilter(moment.registry, undefined, moment.at)
+    const filter = new BackupFilter(moment.registry, moment.at)
     const stored = [...moment.registry.journals.values()].map((journal) => {
       const copies = [...disks.values()].map((disk) => disk.writtenLogs.get(journal.key) ?? [])
       const whole = copies.find(({ length }) => length >= lengthOf(journal))!

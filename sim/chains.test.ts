@@ -1,13 +1,11 @@
 // Directed scenarios of chains that span journals (ADR 0065). The ledgers are large, share one shard, and get short tokens.
 
 import { describe, expect, test } from 'vitest'
-import { Cipher } from '../checkpoint/records/cipher.ts'
 import { readHeader } from '../checkpoint/records/records.ts'
 import type { LogKey } from '../mesh/ids.ts'
 import { giveUp, settleRecovery } from '../mesh/registry/recover.ts'
 import type { RegistryTable } from '../mesh/registry/state.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
-import { encryptionStatus } from '../node/net/trust/encryption-key.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 import { Ledger, WideLedger } from './ledger.ts'
@@ -80,12 +78,10 @@ function withStates(at: ActorMesh): readonly LogKey[] {
 }
 
 const runtimeOf = (at: ActorMesh) => at.runtimes.get(at.head)!
-const [OLD_KEY, NEW_KEY] = [1, 2].map((n) => new Cipher(new Uint8Array(32).fill(n))) as [Cipher, Cipher]
 
 test.each<[string, ActorMeshOptions, ActorOptions]>([
   ['awake', {}, {}],
   ['asleep', { idleMs: 300 }, {}],
-  ['asleep and encrypted', { idleMs: 300, cipher: () => OLD_KEY }, {}],
   ['that have to start at each owner', {}, { idleMs: 0, maxRestarts: 1 }],
   ['in threads', { idleMs: 300 }, { isolation: { worker: new URL(import.meta.url) } }],
 ])(
@@ -211,24 +207,6 @@ describe.each([
     expect(at.registry().journals.has(key)).toBe(false)
     await expectAll()
     expect(withStates(at)).toEqual([cold])
-  })
-
-  test('a change of the key reaches every link', async () => {
-    let keys = [OLD_KEY]
-    const { at, say, expectAll } = await stage({ idleMs, cipher: () => keys })
-    for (keys of [[NEW_KEY, OLD_KEY], [NEW_KEY]]) {
-      for (const id of at.ids) {
-        await say(`${keys.length} ${id}`)
-        at.mesh.kill(id)
-        await at.mesh.start(id)
-        await at.mesh.clock.run(4000)
-      }
-      await at.mesh.until('the key has changed', () => {
-        const { keyId, stage } = encryptionStatus(at.registry(at.ids[0]))!
-        return keyId === NEW_KEY.keyId && stage === 'settled'
-      })
-    }
-    await expectAll()
   })
 
   test('a record is restored through links in several journals', async () => {

@@ -1,7 +1,6 @@
 // Erasures in a mesh with many cold segments (ADR 0054). testnet/in-process/erasure.test.ts has what an app sees of them.
 
 import { expect, test, vi } from 'vitest'
-import { Cipher } from '../checkpoint/records/cipher.ts'
 import type { PeerId } from '../mesh/ids.ts'
 import type { Command } from '../mesh/registry/types.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
@@ -13,7 +12,7 @@ import { Ledger, WideLedger } from './ledger.ts'
 const NAMES = Array.from({ length: 200 }, (_, n) => `s${n}`)
 const tokenOf = (name: string): string => `secret of ${name}`.padEnd(1500, '.')
 
-async function stage(cipher?: Cipher) {
+async function stage() {
   let types: ActorClasses = [Ledger, WideLedger]
   let withoutClass = {}
   const at = await meshOf(3, {
@@ -21,7 +20,6 @@ async function stage(cipher?: Cipher) {
     settings: { shards: 3, journalMaxBytes: 32 * 1024 },
     types: () => types,
     describe: () => withoutClass,
-    cipher: () => cipher,
   })
   const { mesh } = at
   const runtime = () => at.runtimes.get(at.head)!
@@ -148,8 +146,8 @@ test('[deletion-is-reported]: a mesh at rest writes nothing, once it has erased 
   expect([data(), logs()]).toEqual([before, afterLeap])
 })
 
-test('without their class, encrypted shards are copied through many journals, also across a crash', async () => {
-  const on = await stage(new Cipher(new Uint8Array(32).fill(1)))
+test('without their class, shards are copied through many journals, also across a crash', async () => {
+  const on = await stage()
   await on.remove('s100')
   await on.restart(false)
   await on.erase({ all: true, waitMs: 0 })

@@ -1,19 +1,12 @@
-// Finds states that no committed registry may have: a boot whose actors use more than its peer offers, or an actor away
-// from its key [registry-checks-placement]. This code is meant to be obvious, so it adds up everything each time.
+// Finds a state that no committed registry may have: a boot whose actors use more than its peer offers
+// [registry-checks-placement]. This code is meant to be obvious, so it adds up everything each time.
 
 import type { BootId } from '../mesh/ids.ts'
 import type { PeerEntry, RegistryState, ShardEntry } from '../mesh/registry/types.ts'
 
-export function overcommitted({ shards, peers, keyId, keyChange }: RegistryState): string[] {
+export function overcommitted({ shards, peers }: RegistryState): string[] {
   const peerAt = new Map<BootId | null, PeerEntry>(Array.from(peers.values(), (peer) => [peer.boot, peer]))
   const wrong: string[] = []
-  for (const { key, owner, options } of shards.values()) {
-    const peer = peerAt.get(owner)
-    if (peer === undefined || options.keyId === undefined) continue
-    const has = [peer.keyId, ...(peer.previousKeyIds ?? [])]
-    if (![options.keyId, keyId, keyChange?.from ?? keyId].every((needed) => has.includes(needed)))
-      wrong.push(`[registry-checks-placement] ${key} is on ${owner}, which has not its key`)
-  }
   for (const [owner, there] of neighbours(shards.values())) {
     const sums: Record<string, number> = {}
     for (const { options } of there)

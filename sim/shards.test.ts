@@ -2,7 +2,6 @@
 // small journals.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { Cipher } from '../checkpoint/records/cipher.ts'
 import type { PeerId } from '../mesh/ids.ts'
 import type { RegistryTable } from '../mesh/registry/state.ts'
 import type { JournalEntry } from '../mesh/registry/types.ts'
@@ -11,7 +10,6 @@ import { BLOCKS } from '../node/actors/storage/inventory/journal-requests.ts'
 import { JournalReader } from '../node/actors/storage/read/journal-reader.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
-import { encryptionStatus } from '../node/net/trust/encryption-key.ts'
 import { CopyProgress } from '../node/ops/observe/copy-progress.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
 import { code, expireTombstones, meshOf, watch } from './actor-stage.ts'
@@ -437,25 +435,6 @@ test('changed options of a class reach its sleepers once all hosts have them', a
   expect(new Set(coldSegments(at).map((journal) => journal.class.replicas))).toEqual(new Set([5]))
   await restart(at, at.ids, true)
   await expectFilled(at, names)
-})
-
-test('a change of the key reaches the states and arguments in cold segments', async () => {
-  const [old, next] = [1, 2].map((n) => new Cipher(new Uint8Array(32).fill(n))) as [Cipher, Cipher]
-  let keys = [old]
-  const { at, zero } = await stage({ cipher: () => keys }, 3)
-  for (const token of ['x', 'y']) await at.mesh.await(runtimeOf(at).ref('Ledger', 'b', 'mine').add!(token))
-  const names = await fill(at)
-  keys = [next, old]
-  for (const id of at.ids) await restart(at, [id])
-  await at.mesh.until('the key has changed', () => {
-    const { keyId, stage } = encryptionStatus(at.registry(zero))!
-    return keyId === next.keyId && stage === 'settled'
-  })
-  keys = [next]
-  await restart(at, at.ids)
-  await expectFilled(at, names)
-  expect(await at.call(zero, 'b', 'word')).toBe('mine')
-  expect(await at.tokens(zero, 'b')).toEqual(['x', 'y'])
 })
 
 test('a list has each sleeper once, page by page, and wakes nobody', async () => {

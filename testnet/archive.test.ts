@@ -19,7 +19,6 @@ import { isLedByLowest } from './view.ts'
 const PEERS = [0, 1, 2]
 const NAMES = Array.from({ length: 12 }, (_, n) => `${n}`)
 const MOMENTS = 20
-const encryption = { key: '7'.repeat(64) }
 
 interface Payment {
   readonly id: string
@@ -32,12 +31,12 @@ test.skipIf(!hasSeaweed)(
   async () => {
     const bucket = await startSeaweed()
     onTestFinished(() => bucket.stop())
-    const archive = { url: bucket.url('bank'), credentials: bucket.credentials }
+    const archive = { url: bucket.url('bank'), credentials: bucket.credentials, key: '7'.repeat(64) }
     const net = await createTestnet(PEERS.length, {
       teardown: onTestFinished,
       actors: new URL('./test-support/bank.ts', import.meta.url).href,
       // Small journals, so that many come and go during the outage.
-      peer: () => ({ archive, encryption, control: true, settings: { journalMaxBlocks: 500 } }),
+      peer: () => ({ archive, control: true, settings: { journalMaxBlocks: 500 } }),
     })
     const statusAt = (peer: number) => new ControlClient(join(net.dir, `peer-${peer}`)).send('GET /v1/status')
     const caughtUp = (time = Date.now()) =>
@@ -95,7 +94,7 @@ test.skipIf(!hasSeaweed)(
     await Promise.all(clients)
     for (const peer of PEERS) rmSync(join(net.dir, `peer-${peer}`), { recursive: true })
 
-    const { problems, timelines } = await verifyArchive(archive, { encryption })
+    const { problems, timelines } = await verifyArchive(archive)
     expect([problems, timelines.map(({ gaps }) => gaps)]).toEqual([[], [[]]])
     const newest = timelines[0]!.newest!
     const random = seededRandom(since)
@@ -103,12 +102,11 @@ test.skipIf(!hasSeaweed)(
     for (const at of [undefined, ...times]) {
       const dataDir = mkdtempSync(join(tmpdir(), 'restored-'))
       onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
-      const moment = (await restoreBackup(archive, dataDir, { at, encryption })).at
+      const moment = (await restoreBackup(archive, dataDir, { at })).at
       expect(moment).toBe(at ?? newest)
       const node = await createNode({
         dataDir,
         actors: { Account },
-        encryption,
         logger: pino({ level: 'silent' }),
       })
       onTestFinished(() => node[CLOSE]())

@@ -2,19 +2,18 @@
 // testnet/large-state.test.ts has what the limits speak of. bench/large-state.ts measures how long a host works at a
 // stretch.
 
-import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { BLOB_BYTES, LARGE_IDLE_MS, MARK } from './test-support/large-actors.ts'
-import { createTestnet, type Testnet, type TestPeerOptions } from './testnet.ts'
+import { BLOB_BYTES, LARGE_IDLE_MS } from './test-support/large-actors.ts'
+import { createTestnet } from './testnet.ts'
 
 const actors = fileURLToPath(new URL('./test-support/large-actors.ts', import.meta.url))
 const MB = 2 ** 20
 const STATE_BYTES = Number(process.env['LARGE_STATE_MB'] ?? 32) * MB
 const BLOBS = STATE_BYTES / BLOB_BYTES
-const ENCRYPTED_BYTES = 12 * MB
 
 /** Bytes in the write-ahead log of a store, which contains appended data, but none that the store later rewrites. */
 const walBytes = (directory: string): number =>
@@ -43,22 +42,11 @@ async function growth(directories: readonly string[], bytes: number, isOver: () 
   }
 }
 
-/** Ends all peers, and resolves with those that have readable data of a blob in a file. */
-async function readable(net: Testnet): Promise<readonly number[]> {
-  await Promise.all(net.peers.map((peer) => peer.kill()))
-  const isMarked = (directory: string): boolean =>
-    readdirSync(directory, { recursive: true, withFileTypes: true }).some(
-      (entry) => entry.isFile() && readFileSync(join(entry.parentPath, entry.name)).includes(MARK),
-    )
-  return net.peers.filter(({ dir }) => isMarked(dir)).map(({ number }) => number)
-}
-
 /** A mesh with the actor, which can be called through any running peer. */
-async function meshWithLarge(peer: (number: number) => TestPeerOptions = () => ({})) {
+async function meshWithLarge() {
   let rests = 0
   const net = await createTestnet(4, {
     actors,
-    peer,
     teardown: onTestFinished,
     onEvent: (_, { event }) => void (event === 'actor:passivated' && rests++),
   })
@@ -89,13 +77,13 @@ async function meshWithLarge(peer: (number: number) => TestPeerOptions = () => (
     await net.kill(number)
     return number
   }
-  return { net, call, host, fill, killInSnapshot }
+  return { call, host, fill, killInSnapshot }
 }
 
 test(`${STATE_BYTES / MB} MB are written and read back, and survive their host, killed in the middle of a snapshot`, {
   timeout: 300_000,
 }, async () => {
-  const { net, call, host, fill, killInSnapshot } = await meshWithLarge()
+  const { call, host, fill, killInSnapshot } = await meshWithLarge()
   await fill(BLOBS)
   // The actor is passivated. The next call reads it back into a new object.
   expect(await call('callsOfObject')).toBe(1)
@@ -107,21 +95,4 @@ test(`${STATE_BYTES / MB} MB are written and read back, and survive their host, 
   expect(await call('add', 'after a loss')).toEqual(['after a rest', 'after a loss'])
   expect(await host()).not.toBe(first)
   expect(await call('blobsWhole', 0, BLOBS)).toBe(BLOBS)
-  expect((await readable(net)).length).toBeGreaterThan(1) // without a key
-})
-
-test(`of ${ENCRYPTED_BYTES / MB} MB encrypted nothing is lost, or readable on any disk, when their host is killed in the middle of a snapshot`, async () => {
-  const encryption = { key: '5e'.repeat(32) }
-  const replica = 3
-  const { net, call, host, fill, killInSnapshot } = await meshWithLarge((number) =>
-    number === replica ? {} : { encryption },
-  )
-  const blobs = ENCRYPTED_BYTES / BLOB_BYTES
-  await fill(blobs)
-  expect(await call('add', 'before')).toEqual(['before'])
-  const first = await killInSnapshot(ENCRYPTED_BYTES)
-  expect(await call('add', 'after a loss')).toEqual(['before', 'after a loss'])
-  expect([first, replica]).not.toContain(await host())
-  expect(await call('blobsWhole', 0, blobs)).toBe(blobs)
-  expect(await readable(net)).toEqual([])
 })

@@ -57,7 +57,6 @@ export type TestPeerOptions = Pick<
   | 'control'
   | 'listen'
   | 'announce'
-  | 'encryption'
   | 'metrics'
   | 'expect'
   | 'join'

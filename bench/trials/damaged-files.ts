@@ -26,15 +26,12 @@ const FILES = [
   'mesh.secret',
   'peer.json',
   'access.json',
-  'key.id',
   'listen.json',
 ]
 const ACTOR = ['Ledger', 'a'] as const
 /** The time that the two replicas have to recover the actor by themselves, rightly or wrongly. */
 const WITHOUT_HOST_MS = 4000
 const HEALING_MS = 60_000
-/** Any key will do: without one, a peer has no `key.id`. */
-const encryption = { key: Buffer.alloc(32, 1) }
 
 /** Each meaning, with what shows it in the output of the damaged peer. */
 const REMEDIES: readonly (readonly [string, RegExp])[] = [
@@ -79,7 +76,7 @@ class Mesh {
   static async found(teardown: Trial['teardown']): Promise<Mesh> {
     const actors = new URL('./ledger.ts', import.meta.url).href
     // Only a peer that chooses its own port has a listen.json.
-    const peer = () => ({ encryption, listen: ['127.0.0.1:0'] })
+    const peer = () => ({ listen: ['127.0.0.1:0'] })
     const mesh = new Mesh(await createTestnet(3, { teardown, actors, peer }))
     await mesh.#add(0, 0)
     return mesh

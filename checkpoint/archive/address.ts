@@ -13,6 +13,11 @@ export interface ArchiveAddress {
    * `?endpoint=https://host`, and `&region=…` if they ask for one.
    */
   readonly url: string
+  /**
+   * Encrypts and authenticates every object, so that the store can neither read nor forge any: 32 random bytes, 64 hex digits
+   * or base64. An address has one key or none, for good. Whoever has a key refuses what was written without it.
+   */
+  readonly key?: Uint8Array | string
   /** For a bucket. By default, the AWS SDK finds them: in `AWS_ACCESS_KEY_ID` and its relatives, a profile, or a role. */
   readonly credentials?: { accessKeyId: string; secretAccessKey: string; sessionToken?: string }
 }

@@ -99,9 +99,6 @@ const manifest = object<Manifest>({
 
 const nameOf = (n: number): string => `manifests/${String(n).padStart(10, '0')}`
 
-/** A manifest from before a change of the key is only a fallback. */
-const unlessOldKey = (error: unknown) => (error instanceof BadObject ? undefined : Promise.reject(error))
-
 /** The numbers of the manifests that exist, ascending. */
 export async function manifestsIn({ objects, path }: PartStore): Promise<readonly number[]> {
   const found = await objects.list(`${path}manifests/`)
@@ -120,13 +117,12 @@ export class Catalog {
   /** Undefined if the next manifest has to be one. */
   #base: number | undefined
   #hash: Uint8Array = new Uint8Array()
-  #keyId: string | undefined
 
   constructor(store: PartStore) {
     this.store = store
   }
 
-  /** Reads as far as the manifests are sound. Rejects with BadObject only if a key is missing. */
+  /** Reads as far as the manifests are sound. */
   static async read(store: PartStore): Promise<Catalog> {
     const catalog = new Catalog(store)
     const numbers = await manifestsIn(store)
@@ -159,13 +155,12 @@ export class Catalog {
         return void this.problems.push(this.store.bad(nameOf(base + at), why))
       }
       this.#apply(read.value, read.hash)
-      this.#keyId = read.keyId
     }
   }
 
   #fetch(n: number) {
     return this.store.getValue(nameOf(n), manifest).catch((error: unknown) => {
-      if (error instanceof BadObject && error.neededKey === undefined) return error
+      if (error instanceof BadObject) return error
       throw error
     })
   }
@@ -192,9 +187,9 @@ export class Catalog {
     return Array.from({ length: this.newest + 1 - base }, (_, n) => base + n)
   }
 
-  /** Whether a base is needed even if nothing has changed. One after a change of the key lets the peers do without the old key. */
+  /** Whether a base is needed even if nothing has changed. */
   get isBaseWanted(): boolean {
-    return this.#base === undefined || this.#keyId !== this.store.options.keys?.keyId
+    return this.#base === undefined
   }
 
   /** Has the next manifest be a base, because an earlier one is damaged. */
@@ -216,7 +211,6 @@ export class Catalog {
       const kept = log.frames[known.length - 1] === known.at(-1) ? known.length : 0
       return { ...log, frames: log.frames.slice(kept), kept }
     })
-    const keyId = this.store.options.keys?.keyId
     const value: Manifest = {
       ...summary,
       base: isBase ? n : this.#base!,
@@ -228,7 +222,6 @@ export class Catalog {
     if (hash === undefined) return false
     this.#apply(value, hash)
     this.newest = n
-    this.#keyId = keyId
     return true
   }
 
@@ -244,7 +237,7 @@ export class Catalog {
     const numbers = await manifestsIn(this.store)
     const holes = numbers.flatMap((n, at) => (at > 0 && numbers[at - 1] !== n - 1 ? n - 1 : []))
     const wanted = [...numbers, ...holes, ...(known > (numbers.at(-1) ?? 0) ? [known] : [])]
-    const read = await inParallel(wanted, READS_AT_ONCE, (n) => this.#fetch(n).catch(unlessOldKey))
+    const read = await inParallel(wanted, READS_AT_ONCE, (n) => this.#fetch(n))
     // The archiver may have removed the oldest ones meanwhile.
     const [oldest = 0] = await manifestsIn(this.store)
     const problems = read.filter(

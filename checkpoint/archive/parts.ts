@@ -5,7 +5,9 @@
 //
 // - [parent-has-hash] Whatever points to a part has its hash, and nothing of a part is used before that is checked. So a
 //   manifest vouches for all that can be reached from it, and an object that is damaged, swapped or forged is named.
-// - [keys-require-tags] A reader with keys takes only parts that one of them has encrypted, because a forger can write plain ones.
+// - [key-covers-every-part] With a key, an object has nothing but encrypted parts, format bytes, a hash and the key's ID.
+//   An object to which nothing points is bound to its name. Names have only numbers, hashes and the keys of logs.
+// - [key-refuses-plain] A reader with a key takes only parts that this key has encrypted: anybody can write plain ones.
 
 import { createHash } from 'node:crypto'
 // Not by their names: a Node.js without zstd would fail here, before it is told that it is too old.
@@ -13,8 +15,8 @@ import zlib from 'node:zlib'
 import { FORMAT, FORMAT_OF_0_4, OtherFormat } from '../format.ts'
 import { freeBuffer } from '../free-buffer.ts'
 import { decode, encode } from '../records/codec.ts'
-import type { Keyring } from '../records/keyring.ts'
 import { bytes, count, type Reader, text, tryRead, tuple } from '../shapes.ts'
+import type { Cipher } from './cipher.ts'
 import type { ObjectStore } from './object-store.ts'
 
 export type Part = readonly [object: string, offset: number, length: number, hash: Uint8Array]
@@ -44,22 +46,14 @@ export class BadObject extends Error {
   readonly object: string
   /** Follows the name of the object in a sentence. */
   readonly why: string
-  /** Set if the object is sound, as far as anybody can tell without that key. */
-  readonly neededKey: string | undefined
+  /** Set if the object may be sound, but `needs` a key that the reader lacks, or is `plain` although the reader has one. */
+  readonly mismatch: 'needs' | 'plain' | undefined
 
-  /** It is not encrypted, although the reader has a key. */
-  readonly isPlain: boolean
-
-  constructor(
-    object: string,
-    why: string,
-    { neededKey, isPlain = false }: Partial<Pick<BadObject, 'neededKey' | 'isPlain'>> = {},
-  ) {
+  constructor(object: string, why: string, mismatch?: BadObject['mismatch']) {
     super(`the object ${object} ${why}`)
     this.object = object
     this.why = why
-    this.neededKey = neededKey
-    this.isPlain = isPlain
+    this.mismatch = mismatch
   }
 }
 
@@ -79,21 +73,17 @@ export const hashOf = (content: Uint8Array): Uint8Array =>
 
 export const hexOf = (content: Uint8Array): string => Buffer.from(content).toString('hex')
 
-export interface PartStoreOptions {
-  readonly keys?: Keyring | undefined
-}
-
 /** The objects below one path of a store. All names are relative to it. Methods also reject with StoreUnavailable. */
 export class PartStore {
   readonly objects: ObjectStore
   readonly path: string
-  readonly options: PartStoreOptions
+  readonly key: Cipher | undefined
 
   /** `path` is empty, or ends with `/`. */
-  constructor(objects: ObjectStore, path: string, options: PartStoreOptions = {}) {
+  constructor(objects: ObjectStore, path: string, key: Cipher | undefined) {
     this.objects = objects
     this.path = path
-    this.options = options
+    this.key = key
   }
 
   /**
@@ -109,8 +99,8 @@ export class PartStore {
       pledgedSrcSize: length,
       chunkSize: length + 1024,
     })
-    const key = this.options.keys?.present
-    const body = key?.encrypt({ what: 'archived', label }, packed) ?? packed
+    const { key } = this
+    const body = key?.encrypt(label, packed) ?? packed
     const head = key ? [Uint8Array.of(ENCRYPTED), Buffer.from(key.keyId, 'hex')] : [Uint8Array.of(PLAIN)]
     const stored = Buffer.concat([...head, body])
     for (const step of [content, packed, body]) free(step)
@@ -132,18 +122,16 @@ export class PartStore {
   }
 
   #decrypted(object: string, stored: Uint8Array, label: string): Uint8Array {
-    const { keys } = this.options
+    const { key } = this
     if (stored[0] === PLAIN) {
-      if (keys === undefined) return stored.subarray(1)
-      throw new BadObject(this.path + object, 'was not made with an encryption key', { isPlain: true }) // [keys-require-tags]
+      if (key === undefined) return stored.subarray(1)
+      throw new BadObject(this.path + object, 'was written without a key', 'plain') // [key-refuses-plain]
     }
     if (stored[0] !== ENCRYPTED) throw this.bad(object, 'is damaged')
-    const id = keyIdIn(stored)
-    const key = keys?.ciphers.find(({ keyId }) => keyId === id)
-    if (key === undefined)
-      throw new BadObject(this.path + object, `needs its encryption key (id ${id})`, { neededKey: id })
+    const id = hexOf(stored.subarray(1, 1 + KEY_ID_BYTES))
+    if (key?.keyId !== id) throw new BadObject(this.path + object, `needs its key (id ${id})`, 'needs')
     try {
-      return key.decrypt({ what: 'archived', label }, stored.subarray(1 + KEY_ID_BYTES))
+      return key.decrypt(label, stored.subarray(1 + KEY_ID_BYTES))
     } catch {
       throw this.bad(object, 'was changed by somebody without its key')
     }
@@ -217,7 +205,7 @@ export class PartStore {
     if (format !== FORMAT) throw new ObjectOfOtherFormat(this.path + object, format) // [other-format-stays-untouched]
     const stored = fetched.subarray(HASH_BYTES + 1)
     const value = this.#unwrap(object, stored, reader, this.path + object)
-    return { value, hash, keyId: stored[0] === ENCRYPTED ? keyIdIn(stored) : undefined }
+    return { value, hash }
   }
 
   /** Removes all objects below that path, which ends with `/`. */
@@ -230,8 +218,6 @@ export class PartStore {
     return new BadObject(this.path + object, why)
   }
 }
-
-const keyIdIn = (stored: Uint8Array): string => hexOf(stored.subarray(1, 1 + KEY_ID_BYTES))
 
 const endOf = ([, offset, length]: Part): number => offset + length
 

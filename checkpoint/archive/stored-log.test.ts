@@ -1,9 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import type { ActorKey, LogKey } from '../mesh-types.ts'
-import { Cipher } from '../records/cipher.ts'
-import { Keyring } from '../records/keyring.ts'
 import { encodeBlock } from '../records/records.ts'
+import { Cipher } from './cipher.ts'
 import { MemoryObjects } from './object-store.ts'
 import { PartStore } from './parts.ts'
 import { emptyLog, LogUpload, StoredLog } from './stored-log.ts'
@@ -22,7 +21,7 @@ const blockAt = (n: number): Uint8Array =>
     10 * n,
   )
 const blocks = Array.from({ length: 600 }, (_, n) => blockAt(n))
-const keyring = () => new Keyring([new Cipher(randomBytes(32))], () => undefined)
+const newKey = () => new Cipher(randomBytes(32))
 const joined = (some: readonly Uint8Array[]): string => Buffer.concat(some).toString('base64')
 
 async function all<Item>(source: AsyncIterable<Item>): Promise<Item[]> {
@@ -31,9 +30,9 @@ async function all<Item>(source: AsyncIterable<Item>): Promise<Item[]> {
   return items
 }
 
-async function stored(keys?: Keyring) {
+async function stored(key?: Cipher) {
   const objects = new MemoryObjects()
-  const store = new PartStore(objects, '1/', { keys })
+  const store = new PartStore(objects, '1/', key)
   const first = new LogUpload(store, emptyLog(KEY), true)
   await first.add(blocks.slice(0, 70))
   const second = new LogUpload(store, await first.flush(), true)
@@ -44,7 +43,7 @@ async function stored(keys?: Keyring) {
 
 describe('a stored log', () => {
   it.each(['open', 'finished'] as const)('is read by block, by stamp and by name while %s', async (stage) => {
-    const made = await stored(keyring())
+    const made = await stored(newKey())
     const log = new StoredLog(made.store, made[stage])
     expect(joined(await log.read([0, 69, 70, 599]))).toBe(joined([0, 69, 70, 599].map((n) => blocks[n]!)))
     expect(joined((await all(log.scan(3, 590))).flat())).toBe(joined(blocks.slice(3, 590)))
@@ -61,32 +60,33 @@ describe('a stored log', () => {
   })
 
   it('shows no name with a key, and is refused without it, with another one, and if it lacks one', async () => {
-    const { objects, finished } = await stored(keyring())
-    const read = (from: MemoryObjects, entry = finished, keys?: Keyring) =>
-      new StoredLog(new PartStore(from, '1/', { keys }), entry).read([0])
+    const { objects, finished } = await stored(newKey())
+    const read = (from: MemoryObjects, entry = finished, key?: Cipher) =>
+      new StoredLog(new PartStore(from, '1/', key), entry).read([0])
     expect(Buffer.concat([...objects.objects.values()]).includes('Note/')).toBe(false)
-    await expect(read(objects)).rejects.toThrow('needs its encryption key')
-    await expect(read(objects, finished, keyring())).rejects.toThrow('needs its encryption key')
+    await expect(read(objects)).rejects.toThrow('needs its key')
+    await expect(read(objects, finished, newKey())).rejects.toThrow('needs its key')
     const plain = await stored()
-    await expect(read(plain.objects, plain.finished, keyring())).rejects.toThrow(
-      'not made with an encryption',
-    )
+    await expect(read(plain.objects, plain.finished, newKey())).rejects.toThrow('written without a key')
   })
 
-  it('names each object that is missing, changed or cut short', async () => {
-    const { objects, store, finished } = await stored()
-    const readAll = async () => {
-      const log = new StoredLog(store, finished)
-      await all(log.scan())
-      await all(log.names({ from: '', to: '~' }))
-    }
-    for (const [name, content] of [...objects.objects]) {
-      for (const spoiled of [content.with(-1, content.at(-1)! ^ 1), content.subarray(0, -1), undefined]) {
-        if (spoiled) objects.objects.set(name, spoiled)
-        else objects.objects.delete(name)
-        await expect(readAll()).rejects.toMatchObject({ object: name })
+  it.for([undefined, newKey()])(
+    'names each object that is missing, changed or cut short (%#)',
+    async (key) => {
+      const { objects, store, finished } = await stored(key)
+      const readAll = async () => {
+        const log = new StoredLog(store, finished)
+        await all(log.scan())
+        await all(log.names({ from: '', to: '~' }))
       }
-      objects.objects.set(name, content)
-    }
-  })
+      for (const [name, content] of [...objects.objects]) {
+        for (const spoiled of [content.with(-1, content.at(-1)! ^ 1), content.subarray(0, -1), undefined]) {
+          if (spoiled) objects.objects.set(name, spoiled)
+          else objects.objects.delete(name)
+          await expect(readAll()).rejects.toMatchObject({ object: name })
+        }
+        objects.objects.set(name, content)
+      }
+    },
+  )
 })

@@ -6,13 +6,15 @@
 //
 // - [own-timeline-only] A mesh writes only into a timeline that it has begun. It begins one after another's only if a
 //   person has said that the other mesh is gone, or if that has no moment. Otherwise a copy for staging would pass for the newest state.
+// - [one-key-per-address] The markers are encrypted, too, and every reader and writer begins with them. So a peer that
+//   lacks the key, or has another one, writes nothing to the address, not even a new timeline.
 
 import { count, list, object, text, tuple } from '../shapes.ts'
 import { manifestsIn } from './catalog.ts'
+import type { Cipher } from './cipher.ts'
 import type { ObjectStore } from './object-store.ts'
-import { BadObject, ObjectOfOtherFormat, PartStore, type PartStoreOptions } from './parts.ts'
+import { BadObject, ObjectOfOtherFormat, PartStore } from './parts.ts'
 
-/** It is not encrypted, so that a peer without the key sees whose archive it is. The manifests vouch for `meshId`. */
 interface Marker {
   readonly meshId: string
   /** When it began, in wall-clock milliseconds. */
@@ -33,13 +35,13 @@ const markerOf = (number: number): string => `timelines/${number}`
 
 export class Timelines {
   readonly #objects: ObjectStore
-  readonly #options: PartStoreOptions
+  readonly #key: Cipher | undefined
   readonly #markers: PartStore
 
-  constructor(objects: ObjectStore, options: PartStoreOptions) {
+  constructor(objects: ObjectStore, key: Cipher | undefined) {
     this.#objects = objects
-    this.#options = options
-    this.#markers = new PartStore(objects, '', { ...options, keys: undefined })
+    this.#key = key
+    this.#markers = new PartStore(objects, '', key) // [one-key-per-address]
   }
 
   /** Oldest first. Rejects with BadObject, or with OtherFormat before anybody can begin a timeline among those of another release. */
@@ -73,13 +75,14 @@ export class Timelines {
       const { value } = await this.#markers.getValue(markerOf(timeline.number), marker)
       return idOf({ ...timeline, ...value }) === idOf(timeline) ? 'same' : 'other'
     } catch (error) {
-      if (error instanceof BadObject) return error instanceof ObjectOfOtherFormat ? 'other' : 'none'
+      if (error instanceof BadObject)
+        return error instanceof ObjectOfOtherFormat || error.mismatch ? 'other' : 'none'
       throw error
     }
   }
 
   storeOf({ number }: Pick<Timeline, 'number'>): PartStore {
-    return new PartStore(this.#objects, `${number}/`, this.#options)
+    return new PartStore(this.#objects, `${number}/`, this.#key)
   }
 
   /** Begins the timeline after these, which are all. Undefined if another peer or mesh was faster. */

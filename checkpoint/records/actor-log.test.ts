@@ -9,7 +9,6 @@ import { MemoryDisk } from '../store/memory-disk.ts'
 import { openMemoryStore } from '../store/memory-store.ts'
 import { ActorLog, type Slicing } from './actor-log.ts'
 import { CallTable } from './call-table.ts'
-import { Cipher } from './cipher.ts'
 import { decode, encode } from './codec.ts'
 import { type ActorEpoch, JournalInventory } from './journal-inventory.ts'
 import { KEYS, PIECES, VALUE } from './patches.ts'
@@ -75,14 +74,13 @@ const change: fc.Arbitrary<Change> = fc.oneof(
 )
 
 const inSmallSlices: Slicing = { largeBytes: 0, sliceBytes: 30, pause: () => Promise.resolve() }
-const makeLog = (state: object, slicing?: Slicing, cipher?: Cipher) =>
+const makeLog = (state: object, slicing?: Slicing) =>
   new ActorLog({
     life,
     state,
     calls: new CallTable(),
     sequence: 0,
     slicing,
-    cipher,
     isGone: () => false,
     mark: () => {},
   })
@@ -140,18 +138,17 @@ describe('actor log', () => {
   })
 
   test.each([
-    ['at once', undefined, undefined],
-    ['in slices [consistent-sliced-snapshot]', inSmallSlices, undefined],
-    ['in slices, encrypted', inSmallSlices, new Cipher(new Uint8Array(32).fill(1))],
+    ['at once', undefined],
+    ['in slices [consistent-sliced-snapshot]', inSmallSlices],
   ])(
     'any prefix of the journal replays to what the actor was at its last whole record in it: snapshots made %s',
-    async (_, slicing, cipher) => {
+    async (_, slicing) => {
       await fc.assert(
         fc.asyncProperty(
           fc.array(fc.tuple(change, fc.boolean()), { maxLength: 150 }),
           fc.nat(),
           async (changes, seed) => {
-            const log = makeLog(initial(), slicing, cipher)
+            const log = makeLog(initial(), slicing)
             void log.writeSnapshot().catch(() => {})
             const blocks: Uint8Array[] = []
             const after = new Map<number, { state: object; calls: number }>([
@@ -189,8 +186,6 @@ describe('actor log', () => {
               const restored = replay(
                 life,
                 needed!.map((at) => blocks[at]!),
-                undefined,
-                cipher,
               )
               if (restored === undefined) continue
               const expected = after.get(restored.sequence)!
@@ -201,8 +196,6 @@ describe('actor log', () => {
             const last = replay(
               life,
               (await neededIn(inventory, blocks.length))!.map((at) => blocks[at]!),
-              undefined,
-              cipher,
             )
             expect(last?.sequence).toBe(log.sequence)
           },

@@ -16,8 +16,6 @@
 // - [hand-over-is-last] A hand-over record is the last record, from which the next owner continues. A later request for a
 //   snapshot only waits for the hand-over record, because the next owner reuses higher sequence numbers. A hand-over
 //   record that is written again completes only with its last write, for the same reason.
-// - [record-uses-current-key] A record has the key that is in use when it goes into a journal. A snapshot that was
-//   begun in slices under another key is made again.
 // - [prepared-state-stays] A patch fits only the state that it was made on. So while a transaction is prepared, only the
 //   record that resolves it changes the state, or ends the actor.
 // - [rewrite-after-roll] No caller waits for a rolled journal, whose replicas may be gone. If records there are not
@@ -28,11 +26,9 @@ import type { CallerId, LogKey, Tally } from '../mesh-types.ts'
 import type { RecordSource } from './batcher.ts'
 import type { CallTable, CallTableData, SettledCall } from './call-table.ts'
 import { Chain } from './chain.ts'
-import { CIPHER_OVERHEAD_BYTES } from './cipher.ts'
 import { encode, NO_PATCH } from './codec.ts'
 import type { ActorEpoch } from './journal-inventory.ts'
 import { KeyTable, type SettledKey } from './key-table.ts'
-import type { Keys } from './keyring.ts'
 import { encodeLarge, type LargeSnapshot } from './large-snapshot.ts'
 import { ChainEnd, type Link, linksOf } from './links.ts'
 import {
@@ -42,7 +38,6 @@ import {
   encodeDelta,
   encodeSnapshot,
   type FoldedChange,
-  PART_BYTES,
   type Place,
   type RecordHead,
   type RecordKind,
@@ -54,7 +49,7 @@ import {
 } from './records.ts'
 import type { MakeRef } from './reference.ts'
 import type { Stored, StoredState } from './replay.ts'
-import { inSlices, type Sliced } from './slices.ts'
+import { inSlices } from './slices.ts'
 import { StateCopies, type StateCopy } from './state-copies.ts'
 import { TaskQueue, type TaskQueueChange } from './task-queue.ts'
 
@@ -115,7 +110,6 @@ interface Snapshot {
 /** A large snapshot. Without parts it is not finished yet. */
 interface Making {
   readonly snapshot: Snapshot
-  readonly keyId: string | undefined
   parts: readonly Uint8Array[] | undefined
 }
 
@@ -164,8 +158,6 @@ export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt' | 'cha
   readonly isGone: (caller: CallerId) => boolean
   /** Makes references in changes usable. Without it, a change must not contain any. */
   readonly makeRef?: MakeRef
-  /** Encrypts its records' bodies. */
-  readonly cipher?: Keys | undefined
   /** Called when the next record creates or deletes the actor. Returns that record's tally. */
   readonly count?: (change: 'created' | 'deleted', log: ActorLog) => Tally | undefined
   /** The next owner starts the actor even if nothing is due, unless it was passivated. */
@@ -211,7 +203,6 @@ export class ActorLog implements RecordSource {
     | 'owner'
     | 'isGone'
     | 'makeRef'
-    | 'cipher'
     | 'mark'
     | 'slicing'
     | 'onChange'
@@ -623,7 +614,6 @@ export class ActorLog implements RecordSource {
 
   #take(journal: LogKey): readonly EncodedRecord[] {
     if (this.#failure !== undefined) return []
-    if (this.#making !== undefined && this.#making.keyId !== this.#options.cipher?.keyId) this.cutOff() // [record-uses-current-key]
     const making = this.#making
     if (making !== undefined)
       return making.parts === undefined ? [] : this.#takeMade(making.snapshot, making.parts, journal)
@@ -680,7 +670,7 @@ export class ActorLog implements RecordSource {
       fields,
       init: this.init,
     }
-    const body = this.#encrypted(head, encodeSnapshot({ state: encode(state), ...tables }))
+    const body = encodeSnapshot({ state: encode(state), ...tables })
     const snapshot: Snapshot = { head, unrecorded: this.unrecorded ? -1 : 0, folded: [], tags }
     this.#wrote(snapshot, body.length, journal)
     const deltas = this.#deltas(pending.slice(1))
@@ -701,7 +691,7 @@ export class ActorLog implements RecordSource {
    */
   #takeSnapshot(head: RecordHead, pending: readonly Pending[], journal: LogKey): readonly EncodedRecord[] {
     this.calls.forget(this.#options.isGone)
-    const { slicing, cipher } = this.#options
+    const { slicing } = this.#options
     const isAsleep = this.wakeAt !== undefined
     if (isAsleep) this.unrecorded?.forget(this.#options.isGone)
     const unrecorded =
@@ -711,8 +701,7 @@ export class ActorLog implements RecordSource {
     const snapshot: Snapshot = {
       head,
       unrecorded: this.unrecorded && !isAsleep ? -1 : (this.unrecorded?.changes ?? 0),
-      // Replicas of encrypted records must not learn which methods were called.
-      folded: cipher === undefined ? foldedOf(pending) : [],
+      folded: foldedOf(pending),
       tags: this.#tags(),
     }
     const tables = {
@@ -731,32 +720,19 @@ export class ActorLog implements RecordSource {
         .finally(() => copy.letGo())
       return []
     }
-    const body = this.#encrypted(head, encodeSnapshot({ state: encode(this.state), ...tables }))
+    const body = encodeSnapshot({ state: encode(this.state), ...tables })
     this.#wrote(snapshot, body.length, journal)
     return [recordOf(snapshot, body)]
   }
 
   async #make(snapshot: Snapshot, whole: LargeSnapshot, slicing: Slicing): Promise<void> {
-    const making: Making = { snapshot, keyId: this.#options.cipher?.keyId, parts: undefined }
+    const making: Making = { snapshot, parts: undefined }
     this.#making = making
     const isWanted = (): boolean => this.#making === making
-    const work = this.#partsOf(snapshot.head, whole, slicing.sliceBytes)
-    const parts = await inSlices(work, slicing.pause, isWanted)
+    const parts = await inSlices(encodeLarge(whole, slicing.sliceBytes), slicing.pause, isWanted)
     if (parts === undefined || !isWanted()) return
     making.parts = parts
     this.#options.mark(this)
-  }
-
-  *#partsOf(head: RecordHead, whole: LargeSnapshot, sliceBytes: number): Sliced<readonly Uint8Array[]> {
-    const { cipher } = this.#options
-    if (cipher === undefined) return yield* encodeLarge(whole, sliceBytes)
-    const texts = yield* encodeLarge(whole, sliceBytes, PART_BYTES - CIPHER_OVERHEAD_BYTES)
-    const parts: Uint8Array[] = []
-    for (const [part, text] of texts.entries()) {
-      parts.push(cipher.encrypt({ what: 'part', ...head, part, parts: texts.length }, text))
-      yield undefined
-    }
-    return parts
   }
 
   /**
@@ -875,10 +851,6 @@ export class ActorLog implements RecordSource {
     this.#options.mark(this)
   }
 
-  #encrypted(head: RecordHead, text: Uint8Array): Uint8Array {
-    return this.#options.cipher?.encrypt({ what: 'record', ...head }, text) ?? text
-  }
-
   /** The changes as deltas; undefined if a snapshot was requested, or is cheaper by now. */
   #deltas(pending: readonly Pending[], base?: Base): readonly EncodedRecord[] | undefined {
     const records: EncodedRecord[] = []
@@ -901,12 +873,11 @@ export class ActorLog implements RecordSource {
       }
       const text = encodeDelta(delta)
       const isFirst = base !== undefined && records.length === 0
-      const body = this.#encrypted(head, isFirst ? encodeDelta({ ...delta, restated: this.#end.tail }) : text)
-      const isNoted = method !== '' && this.#options.cipher === undefined
-      const note = asDelta ? upkeepNote(kind) : isNoted ? method : undefined
+      const body = isFirst ? encodeDelta({ ...delta, restated: this.#end.tail }) : text
+      const note = asDelta ? upkeepNote(kind) : method || undefined
       records.push({ head, body, note, tags: isFirst ? { ...tags, base } : tags })
       if (!this.isSmall) texts.push([sequence, text])
-      bytes += isFirst ? text.length : body.length
+      bytes += text.length
     }
     if (this.#chain.isTooLongWith(records.length, bytes)) return undefined
     this.#chain.add(records.length, bytes)

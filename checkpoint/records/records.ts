@@ -93,7 +93,7 @@ export const base = tuple<Base>(count, count, count)
 export const beginsLink = ({ kind, part, tags }: Pick<BlockEntry, 'kind' | 'part' | 'tags'>): boolean =>
   part === 0 && (kind !== 'delta' || tags?.base !== undefined)
 
-/** What an inventory needs to know of a record. It is in the header, because replicas need not have the key. */
+/** What an inventory needs to know of a record. It is in the header, so that replicas need not decode the body. */
 export interface Tags {
   /** The actor has nothing to do before this time of the wall clock, unless it is called. */
   readonly wakeAt?: number | undefined
@@ -159,7 +159,7 @@ export interface DeltaBody {
   readonly fields?: readonly string[] | undefined
 }
 
-/** An earlier delta: its number, and its body before encryption. */
+/** An earlier delta: its number, and its body. */
 export type Restated = readonly [sequence: number, text: Uint8Array]
 
 /** The note of a record that was written for the log or for the next owner, and is not of that kind itself. */

@@ -3,12 +3,10 @@
 
 import { CallTable } from './call-table.ts'
 import { Chain } from './chain.ts'
-import { isEncryptedPart } from './cipher.ts'
 import { decodePatch, decodeUser, NO_PATCH } from './codec.ts'
 import { type ActorEpoch, headerOf } from './journal-inventory.ts'
 import { kept } from './kept.ts'
 import { KeyTable, slicesOf } from './key-table.ts'
-import type { Keys } from './keyring.ts'
 import { decodeLarge, isLarge, type LargeSnapshot } from './large-snapshot.ts'
 import { patched } from './patches.ts'
 import { PIECE_BYTES } from './pieces.ts'
@@ -71,28 +69,25 @@ interface Whole {
 
 /**
  * The state as of the last record of that epoch, or the last up to `upTo`. Undefined if the blocks have none, or lack its
- * snapshot or a base. Takes the links oldest first, and the blocks of each in order. With `cipher`, every record must be
- * encrypted. Throws if one is not, or was changed.
+ * snapshot or a base. Takes the links oldest first, and the blocks of each in order.
  */
 export const replay = (
   life: ActorEpoch,
   blocks: readonly Uint8Array[],
   makeRef?: MakeRef,
-  cipher?: Keys,
   upTo?: number,
-): Replayed | undefined => atOnce(replaying(life, blocks, makeRef, cipher, upTo))
+): Replayed | undefined => atOnce(replaying(life, blocks, makeRef, upTo))
 
 /** The same in slices of work. */
 export function* replaying(
   life: ActorEpoch,
   blocks: readonly Uint8Array[],
   makeRef?: MakeRef,
-  cipher?: Keys,
   upTo = Number.POSITIVE_INFINITY,
 ): Sliced<Replayed | undefined> {
   const [first, ...records] = chainIn(yield* wholeRecords(life, blocks), life.epoch, upTo)
   if (first === undefined || first.entry.kind === 'delta') return undefined
-  const parts = yield* textOf(first, cipher)
+  const { parts } = first
   const snapshot = isLarge(parts) ? yield* decodeLarge(parts, makeRef) : decodeSmall(joined(parts), makeRef)
   let { state, unrecorded, fields = [] } = snapshot
   let bytes = parts.reduce((sum, { length }) => sum + length, 0)
@@ -111,7 +106,7 @@ export function* replaying(
   let { kind } = last
   let endsWithCall = isWrittenForCall(first.entry)
   for (const record of records)
-    for (const [sequence, delta, size] of unfolded(record.entry, joined(yield* textOf(record, cipher)))) {
+    for (const [sequence, delta, size] of unfolded(record.entry, joined(record.parts))) {
       chain.add(1, size)
       bytes += delta.patches.length
       work += delta.patches.length + DELTA_WORK
@@ -163,7 +158,6 @@ export function* replaying(
 export function* restating(
   life: ActorEpoch,
   blocks: readonly Uint8Array[],
-  cipher: Keys | undefined,
   { after, upTo }: { readonly after: number; readonly upTo: number },
 ): Sliced<{ readonly deltas: readonly Restated[]; readonly tags: Tags | undefined }> {
   const records = chainIn(yield* wholeRecords(life, blocks), life.epoch, upTo).filter(
@@ -174,7 +168,7 @@ export function* restating(
   const deltas: Restated[] = []
   for (const [n, record] of records.entries()) {
     if ((n + 1) % HEADERS_PER_SLICE === 0) yield undefined
-    const text = joined(yield* textOf(record, cipher))
+    const text = joined(record.parts)
     const { restated, ...own } = decodeDelta(text)
     for (const each of restated ?? []) deltas.push(each)
     // Otherwise each compaction would leave one more empty delta.
@@ -223,18 +217,6 @@ function chainIn(records: readonly Whole[], lastEpoch: number, upTo: number): re
 function isWrittenForCall({ sequence, note }: BlockEntry): boolean {
   const change = typeof note === 'string' ? undefined : note?.at(-1)
   return change?.[0] === sequence && change[2] !== null
-}
-
-/** The decrypted text of a record, which was encrypted as a whole or part by part. */
-function* textOf({ entry, parts }: Whole, cipher: Keys | undefined): Sliced<readonly Uint8Array[]> {
-  if (cipher === undefined) return parts
-  if (!isEncryptedPart(parts[0]!)) return [cipher.decrypt({ what: 'record', ...entry }, joined(parts))]
-  const texts: Uint8Array[] = []
-  for (const [part, bytes] of parts.entries()) {
-    texts.push(cipher.decrypt({ ...entry, what: 'part', part, parts: parts.length }, bytes))
-    yield undefined
-  }
-  return texts
 }
 
 function decodeSmall(body: Uint8Array, makeRef: MakeRef | undefined): LargeSnapshot {

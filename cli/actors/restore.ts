@@ -5,14 +5,15 @@ import { resolve } from 'node:path'
 import type { Counted, RestoredActors } from '../../node/api/restoring.ts'
 import type { RequestOf } from '../../node/ops/control/routes.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
-import { argument, type CommandSpec, type CommonOptions, type Run } from '../helpers/command.ts'
+import { type KeyOptions, keyOf } from '../helpers/archive-text.ts'
+import { argument, type CommandSpec, type Run } from '../helpers/command.ts'
 import { confirm } from '../helpers/confirm.ts'
 import { UsageError } from '../helpers/errors.ts'
 import { EXIT, type ExitCode } from '../helpers/exit-codes.ts'
 import { count, wrap } from '../helpers/output.ts'
 import { parseActor, parseRecord, parseTime } from '../helpers/parse.ts'
 
-interface Options extends CommonOptions {
+interface Options extends KeyOptions {
   readonly at?: number
   readonly prefix?: string
   readonly fromName?: string
@@ -46,6 +47,10 @@ export const restoreCommand: CommandSpec = {
     command.option('--from-name <name>', 'only this name and those after it')
     command.option('--to-name <name>', 'only this name and those before it')
     command.option('--source <address>', 'read a backup file or an archive, not the past of this mesh')
+    command.option(
+      '--key-file <file>',
+      "with --source: a file with its key (default: that of the peer's archive)",
+    )
     command.option('--delete-created', 'delete the actors that were created after that time')
     command.option('--dry-run', 'only show what would change')
   },
@@ -60,7 +65,10 @@ export const restoreCommand: CommandSpec = {
       dryRun,
     } = run.options<Options>()
     const source = given === undefined || given.includes('://') ? given : resolve(run.io.cwd, given)
-    const asked = { at, prefix, gte, lte, source, deleteCreated, dryRun }
+    const { key } = keyOf(run)
+    if (key !== undefined && source === undefined)
+      throw new UsageError('--key-file is for --source. Give both, or neither')
+    const asked = { at, prefix, gte, lte, source, key, deleteCreated, dryRun }
     const actors = argument(run, 0)
     if (typeof run.args[1] === 'string') {
       if (Object.values(asked).every((value) => value === undefined)) return toRecord(run)

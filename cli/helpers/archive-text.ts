@@ -1,9 +1,8 @@
 // What the commands say about an archive, and how they read its address.
 
 import { resolve } from 'node:path'
-import { readKeys } from '../../node/adapters/secret-files.ts'
+import { readKey } from '../../node/adapters/secret-files.ts'
 import type { ArchiveGap, ArchiveStatus, Progress } from '../../node/api/archive.ts'
-import type { NodeOptions } from '../../node/api/node.ts'
 import type { CommonOptions, Run } from './command.ts'
 import { duration, megabytes } from './output.ts'
 
@@ -11,14 +10,13 @@ const REWRITE_MS = 200
 const PLAIN_MS = 10_000
 
 export interface KeyOptions extends CommonOptions {
-  readonly encryptionKeyFile?: string
+  readonly keyFile?: string
 }
 
-export function encryptionOf(run: Run): Pick<NodeOptions, 'encryption'> {
-  const file = run.options<KeyOptions>().encryptionKeyFile
-  return file === undefined
-    ? {}
-    : { encryption: readKeys('--encryption-key-file', resolve(run.io.cwd, file)) }
+/** The option `key`, if --key-file is given. */
+export function keyOf(run: Run): { readonly key?: string } {
+  const file = run.options<KeyOptions>().keyFile
+  return file === undefined ? {} : { key: readKey('--key-file', resolve(run.io.cwd, file)) }
 }
 
 /** A path becomes absolute. Whatever has a scheme stays as it is, and is checked when it is opened. */

@@ -2,26 +2,23 @@
 
 import { once } from 'node:events'
 import { parentPort, workerData } from 'node:worker_threads'
-import { Keyring } from '../../checkpoint/records/keyring.ts'
 import { actorsIn } from '../../node/actors/backup/backed-up-actors.ts'
 import { Release } from '../../node/actors/check/release.ts'
 import { KV_TYPE } from '../../node/actors/type/reserved.ts'
 import { CLOSE_SERVICES_MS } from '../../node/api/services.ts'
-import { ciphersOf } from '../../node/net/trust/encryption-key.ts'
 import { errorToWire } from '../../node/ops/control/wire.ts'
 import { realClock } from '../../node/ports/real-world.ts'
 import { within } from '../../node/ports/timing.ts'
 import type { FromRelease, ReleaseStart, StatesToTry } from './check-thread.ts'
 import { loadActors } from './load-actors.ts'
 
-const { module, flag, cwd, only, encryption }: ReleaseStart = workerData
+const { module, flag, cwd, only }: ReleaseStart = workerData
 const post = (message: FromRelease): void => parentPort!.postMessage(message)
 
-async function tryAll(release: Release, { file, directory }: StatesToTry, cipher: Keyring | undefined) {
+async function tryAll(release: Release, { backup, directory }: StatesToTry) {
   const pause = async (): Promise<void> => post({ t: 'reading' })
-  const actors = actorsIn(file, {
+  const actors = actorsIn(backup, {
     directory,
-    cipher,
     makeRef: release.makeRef,
     isWanted: (type) => type !== KV_TYPE, // An actor of any other type may have sends for one that is checked.
     onHead: (registry, at) => post({ t: 'head', at, problems: release.problemsWith(registry) }),
@@ -37,13 +34,12 @@ async function tryAll(release: Release, { file, directory }: StatesToTry, cipher
 let release: Release | undefined
 let last: FromRelease = { t: 'done' }
 try {
-  const ciphers = ciphersOf(encryption)
   release = new Release(await loadActors(module, cwd, flag), only)
   // A peer, too, outlives the errors of what a constructor has left running.
   process.on('uncaughtException', () => {}).on('unhandledRejection', () => {})
   post({ t: 'loaded', outline: release.outline })
   const [states] = await once(parentPort!, 'message')
-  await tryAll(release, states, ciphers.length > 0 ? new Keyring(ciphers, () => undefined) : undefined)
+  await tryAll(release, states)
 } catch (error) {
   last = { t: 'failed', error: errorToWire(error) }
 }

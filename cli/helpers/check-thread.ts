@@ -5,12 +5,11 @@ import { Worker } from 'node:worker_threads'
 import type { ActorKey } from '../../mesh/ids.ts'
 import type { Problem, Trial } from '../../node/actors/check/findings.ts'
 import type { Outline } from '../../node/actors/check/rows.ts'
-import type { NodeOptions } from '../../node/api/node.ts'
 import { entryUrl } from '../../node/entries.ts'
 import { ControlError, type WireError } from '../../node/ops/control/wire.ts'
 import { ActorsModuleError } from './errors.ts'
 
-export interface ReleaseStart extends Pick<NodeOptions, 'encryption'> {
+export interface ReleaseStart {
   readonly module: string
   /** How errors call the module. */
   readonly flag: string
@@ -20,8 +19,8 @@ export interface ReleaseStart extends Pick<NodeOptions, 'encryption'> {
 }
 
 export interface StatesToTry {
-  /** A backup. */
-  readonly file: string
+  /** A file. */
+  readonly backup: { readonly url: string; readonly key?: string }
   /** For temporary files. */
   readonly directory: string
 }

@@ -58,7 +58,6 @@ const BY_ERROR_CODE: ReadonlyMap<string, ExitCode> = new Map(
     SECRET_UNREADABLE: EXIT.dataDirectory,
     WRONG_SECRET: EXIT.refused,
     ROLE_TOO_LOW: EXIT.refused,
-    WRONG_KEY: EXIT.refused,
     OTHER_MESH: EXIT.refused,
     INCOMPATIBLE_VERSION: EXIT.refused,
     PORT_IN_USE: EXIT.listen,

@@ -30,12 +30,9 @@ export const expelCommand: CommandSpec = {
 }
 
 function describe(outcome: ExpelOutcome, dataDir: string): string {
-  const { peer, invited, isEncrypted, away } = outcome
-  const states = isEncrypted
-    ? 'encrypted states of actors. If it had the encryption key, it can read them: change that key'
-    : 'states, arguments and results of actors, unencrypted. Change the passwords and tokens in them'
+  const { peer, invited, away } = outcome
   const remains = [
-    `Its disk may have the names of all actors, the addresses of the peers, and ${states}.`,
+    'Its disk may have the addresses of the peers, and the names, states, arguments and results of all actors. Change the passwords and tokens in them.',
     ...(away.length > 0
       ? [`Until they have met another member, these peers still trust it: ${namesOf(away)}.`]
       : []),

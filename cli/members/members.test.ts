@@ -55,7 +55,7 @@ test('a peer is invited, the secret is changed, and a peer is expelled', async (
   const said = (await mesh('a', 'expel', '--yes', 'b')).out.replaceAll(/\s+/g, ' ')
   for (const words of [
     'b is expelled',
-    'actors, unencrypted',
+    'results of all actors',
     'still trust it: d.',
     'which stay members: c, d.',
   ])

@@ -11,7 +11,6 @@ export const hostedShardOf = (shard: ShardEntry): HostedShard => ({
   ...occupantOf(shard),
   key: shard.key,
   labels: shard.options.labels,
-  ...(shard.options.keyId === undefined ? {} : { keyId: shard.options.keyId }),
   version: neededVersion(shard),
 })
 

@@ -7,7 +7,7 @@ import type { JournalClass, Replica } from '../log-types.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { Verdict } from '../membership/verdict.ts'
 import { namesOf } from '../peer-names.ts'
-import { areSameReplicas, canKeepNow, isAmong, keyIdsOf, withAbsent } from '../placement/candidates.ts'
+import { areSameReplicas, canKeepNow, isAmong, withAbsent } from '../placement/candidates.ts'
 import { chooseRegistryReplicas } from '../placement/registry-replicas.ts'
 import {
   chooseReplicas,
@@ -392,7 +392,6 @@ export class Plan {
       types: entry.types,
       ...(entry.capabilities && { capabilities: entry.capabilities }),
       ...(entry.resources ? { resources: entry.resources } : {}),
-      ...keyIdsOf(entry),
       canHost: entry.canHost,
       leaving: entry.leaving,
       live: this.#mayOwn(entry) && state.boots.get(entry.boot)?.status === 'live',

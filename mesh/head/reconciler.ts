@@ -1,6 +1,6 @@
 // The head's background work. All of it follows from the committed registry and the view, so a new head finds
 // everything that it needs. It recovers lost boots, gives owners to shards without one, moves shards to better ones,
-// keeps journals and the registry on enough replicas, retires unneeded journals, changes the encryption key, forgets peers
+// keeps journals and the registry on enough replicas, retires unneeded journals, forgets peers
 // that stay away, and passes the head to a stable peer with a lower ID.
 
 import { type ActorKey, type BootId, compareIds, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
@@ -9,7 +9,6 @@ import type { Parts } from '../parts.ts'
 import { isExpelled } from '../registry/access.ts'
 import { isNeeded } from '../registry/apply.ts'
 import { dueErasure, isCompacted } from '../registry/erasure.ts'
-import { isRewritten, nextKey } from '../registry/keys.ts'
 import { isMisplaced, needsOwner } from '../registry/owners.ts'
 import { journalsToEnd, needsRecovery } from '../registry/recover.ts'
 import { freshShard } from '../registry/shards.ts'
@@ -233,7 +232,6 @@ export class Reconciler {
     this.#rollJournals(state)
     this.#retireJournals(state)
     this.#replicateColdSegments(state)
-    this.#changeKey(state)
     this.#erase(state)
     for (const command of this.#absentees.due(state)) this.#issue(`forget ${command.peer}`, command)
     const next = this.#successor(state)
@@ -458,12 +456,6 @@ export class Reconciler {
       this.#issue(`markCold ${journal}`, { kind: 'markCold', journal, bytes: 0 })
     for (const [journal, replicas] of plan.rekeeping(state, head.replicas, this.#rollOut.restarting(state)))
       this.#issue(`rekeep ${journal}`, { kind: 'rekeep', journal, replicas })
-  }
-
-  #changeKey(state: RegistryState): void {
-    const keyId = nextKey(state)
-    if (keyId !== undefined) this.#issue('key', { kind: 'useKey', keyId })
-    if (isRewritten(state)) this.#issue('key', { kind: 'dropKey', keyId: state.keyChange!.from })
   }
 
   #erase(state: RegistryState): void {

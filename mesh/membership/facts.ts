@@ -90,11 +90,10 @@ const canonical = (d: PeerDescription): string =>
     d.canKeep,
     d.visitor === true,
     d.canArchive === true,
+    d.hasArchiveKey === true,
     d.damaged === true,
     d.torn === true,
     d.clockAheadMs ?? 0,
     [d.disk?.level, d.disk?.since],
-    d.keyId ?? '',
-    d.previousKeyIds ?? [],
     Object.entries(d.resources ?? {}).sort(([x], [y]) => compareIds(x, y)),
   ])

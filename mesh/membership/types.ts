@@ -24,16 +24,14 @@ export interface PeerDescription {
   readonly release?: string
   /** The resources that its actors share; left out if there are none. */
   readonly resources?: Resources
-  /** ID of its encryption key; left out if it has none. */
-  readonly keyId?: string
-  /** IDs of its other keys; left out if it has none. */
-  readonly previousKeyIds?: readonly string[]
   readonly canHost: boolean
   readonly canKeep: boolean
   /** Nobody has said whether it is to keep copies, so it keeps none. Only warnings and health checks read this. */
   readonly visitor?: boolean
   /** It has the address of an archive; left out otherwise. */
   readonly canArchive?: boolean
+  /** It has a key for its archive; left out otherwise. */
+  readonly hasArchiveKey?: boolean
   /** Its store has a damaged copy that the mesh needs; left out if it has none. */
   readonly damaged?: boolean
   /** Its store is a copy that answers nothing before it is admitted [copied-store-needs-all]; left out otherwise. */

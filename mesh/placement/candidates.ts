@@ -32,24 +32,6 @@ export interface ReplicaCandidate {
 /** Copies are spread over the values of this label. A peer without it may be anywhere. */
 export const ZONE = 'zone'
 
-/** The IDs of a peer's encryption keys. */
-export interface KeyIds {
-  /** The key that it wants the mesh to use; left out if it has none. */
-  readonly keyId?: string
-  /** Its other keys; left out if it has none. */
-  readonly previousKeyIds?: readonly string[]
-}
-
-/** Only these fields, and only if they are set. */
-export const keyIdsOf = ({ keyId, previousKeyIds }: KeyIds): KeyIds => ({
-  ...(keyId !== undefined && { keyId }),
-  ...(previousKeyIds && { previousKeyIds }),
-})
-
-/** True also if no key is wanted. */
-export const hasKey = ({ keyId, previousKeyIds }: KeyIds, wanted: string | undefined): boolean =>
-  wanted === undefined || wanted === keyId || previousKeyIds?.includes(wanted) === true
-
 export const hasLabels = (
   labels: Readonly<Record<string, string>>,
   wanted: Readonly<Record<string, string>> | undefined,

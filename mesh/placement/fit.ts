@@ -8,10 +8,10 @@
 import { type Capabilities, versionAt } from '../capabilities.ts'
 import type { ActorKey, BootId, PeerId } from '../ids.ts'
 import { amountOf, type Resources, thousandths } from '../resources.ts'
-import { hasKey, hasLabels, type KeyIds } from './candidates.ts'
+import { hasLabels } from './candidates.ts'
 import type { Occupancy, Occupant } from './occupancy.ts'
 
-export interface HostCandidate extends KeyIds {
+export interface HostCandidate {
   readonly boot: BootId
   readonly peer: PeerId
   readonly live: boolean
@@ -35,8 +35,6 @@ export interface HostedShard extends Occupant {
   readonly key: ActorKey
   /** Only peers with all these labels may host it. */
   readonly labels: Readonly<Record<string, string>>
-  /** Only peers with this key may host it. */
-  readonly keyId?: string
   /** Version of its state; 0 if left out. */
   readonly version?: number
 }
@@ -47,11 +45,10 @@ export const isOpen = ({ live, leaving, canHost }: HostCandidate): boolean => li
 /** The part of [owner-meets-constraints] that does not depend on other shards. */
 export const suits = (
   candidate: HostCandidate,
-  { type, labels, placement, keyId, version = 0 }: Omit<HostedShard, 'key'>,
+  { type, labels, placement, version = 0 }: Omit<HostedShard, 'key'>,
 ): boolean =>
   candidate.types.includes(type) &&
   versionAt(candidate, type) >= version &&
-  hasKey(candidate, keyId) &&
   hasLabels(candidate.labels, labels) &&
   (placement?.owner !== 'head' || candidate.head)
 

@@ -137,8 +137,8 @@ export class Places {
   }
 
   #suitableFor(shard: HostedShard): readonly Place[] {
-    const { type, labels, keyId, version } = shard
-    const needs = JSON.stringify([type, Object.entries(labels), keyId, version, shard.placement?.owner])
+    const { type, labels, version } = shard
+    const needs = JSON.stringify([type, Object.entries(labels), version, shard.placement?.owner])
     let suitable = this.#suitable.get(needs)
     if (suitable === undefined) {
       suitable = this.open.filter(({ candidate }) => suits(candidate, shard))

@@ -4,7 +4,7 @@
 import { versionAt } from '../capabilities.ts'
 import type { PeerId } from '../ids.ts'
 import { amountOf, fromThousandths, thousandths } from '../resources.ts'
-import { hasKey, hasLabels } from './candidates.ts'
+import { hasLabels } from './candidates.ts'
 import { type HostCandidate, type HostedShard, hasRoom, isOpen } from './fit.ts'
 
 /** Peers named in one sentence: enough to see where to look, few enough to read. */
@@ -29,17 +29,14 @@ export function whyNoOwner(
     const newest = Math.max(...running.map((candidate) => versionAt(candidate, type)))
     return `its state has version ${version} of ${type}, but the connected peers have version ${newest}. Start a peer with the newer class, or see docs/operating/upgrades.md for the way back`
   }
-  const keyed = able.filter((candidate) => hasKey(candidate, shard.keyId))
-  if (keyed.length === 0)
-    return `no connected peer that can run ${shard.type} has its encryption key (id ${shard.keyId})`
-  const labelled = keyed.filter(({ labels }) => hasLabels(labels, shard.labels))
+  const labelled = able.filter(({ labels }) => hasLabels(labels, shard.labels))
   const pinned = shard.placement?.owner === 'head'
   const allowed = labelled.filter(({ head }) => head || !pinned)
   if (allowed.some((candidate) => hasRoom(shard, candidate.resources, candidate.occupancy))) return ''
   const reasons = [
-    // If no peer has the labels, the shortages of all peers with the key are listed.
-    ...shortages(shard, allowed.length > 0 ? allowed : keyed, nameOf),
-    ...(labelled.length === 0 ? missingLabels(shard, keyed) : []),
+    // If no peer has the labels, the shortages of all peers with the class are listed.
+    ...shortages(shard, allowed.length > 0 ? allowed : able, nameOf),
+    ...(labelled.length === 0 ? missingLabels(shard, able) : []),
     ...(labelled.length > 0 && allowed.length === 0
       ? ['it may run only on the head, and the head cannot run it']
       : []),

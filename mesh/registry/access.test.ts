@@ -120,7 +120,10 @@ test('[issuer-speaks-for-itself] a peer speaks only for itself, and offers only 
     apply('b', { kind: 'leaving', peer: peer('a'), boot: boot('a') }),
     apply('k', { kind: 'stored', journal: logKey('j'), store: store('b') }),
   ]).toEqual(Array(4).fill('not-allowed'))
-  expect([admit('c', 'c', { keyId: 'own' }), table.keyId]).toEqual(['ok', undefined])
+  expect([admit('c', 'c', { hasArchiveKey: true }), table.peers.get(peer('c'))!.hasArchiveKey]).toEqual([
+    'ok',
+    undefined,
+  ])
   expect([...'kc'].map((name) => table.peers.get(peer(name)))).toMatchObject([
     { canHost: false, canKeep: true, types: [] },
     { canHost: false, canKeep: false, types: [] },

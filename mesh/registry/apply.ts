@@ -9,11 +9,8 @@
 // - [retire-only-unneeded] A journal is retired only if no shard may need it as a segment.
 // - [command-applies-once] A command's number is applied once per boot. Below the low-water mark it is refused, and so
 //   is every command of a dead boot.
-// - [registry-checks-placement] A boot offers the resources that all shards hosted there need together, and has their
-//   key. This is checked here, whatever the head planned, because here everything before is applied.
-// - [one-mesh-key] A mesh has one key or none: at first that of the first peer with a key that joins while there is no
-//   shard. After that, no peer with only other keys is admitted, and no shard is created without the key. keys.ts
-//   changes it.
+// - [registry-checks-placement] A boot offers the resources that all shards hosted there need together. This is checked
+//   here, whatever the head planned, because here everything before is applied.
 // - [owner-can-read-state] A shard's owner has a version of its class that can read its state. The registry knows a
 //   version before any record has it.
 
@@ -27,7 +24,6 @@ import { leaving, left, remove, stopping } from './departures.ts'
 import { ended } from './ended-senders.ts'
 import { compacted, copied, erasable, erase, inspected, lend, purged } from './erasure.ts'
 import { forget, noteWritten } from './forgotten.ts'
-import { dropKey, useKey, whyKeysAreWrong } from './keys.ts'
 import { awaitsOlderClass, downgrade, passed, resumeDowngrades } from './migrations.ts'
 import { moveIn, needsOwner } from './owners.ts'
 import { refusalOf } from './permissions.ts'
@@ -196,10 +192,6 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
     case 'succeed':
       table.succeeds = command.timeline
       return done
-    case 'useKey':
-      return useKey(table, command)
-    case 'dropKey':
-      return dropKey(table, command)
     case 'resume':
       delete table.isPaused
       return done
@@ -219,8 +211,6 @@ function admit(
     'this data directory is a copy of, or older than, the one this mesh knows',
   )
   if (isElsewhere(table, entry)) return foreign
-  const wrongKey = whyKeysAreWrong(table, entry) // [one-mesh-key]
-  if (wrongKey !== undefined) return reject('wrong-key', wrongKey)
   const conflict = entry.canHost ? whyClassesConflict(table, entry) : undefined
   if (conflict !== undefined) return reject('class-conflict', conflict)
   const own = table.boots.get(entry.boot)
@@ -234,7 +224,6 @@ function admit(
   }
   if (stopped !== undefined) stopping(table, stopped)
   arrive(table, entry, role)
-  table.keyId ??= entry.keyId
   const leavingStill = known?.boot === entry.boot && known.leaving
   table.peers.set(entry.peer, { ...entry, leaving: leavingStill, ...(known?.removed && { removed: true }) })
   table.boots.set(entry.boot, { ...own, boot: entry.boot, store: entry.store, status: 'live' })

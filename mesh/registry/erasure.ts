@@ -16,7 +16,6 @@
 //   writer since. Otherwise a copy would hide a newer state.
 
 import { type BootId, compareIds, type PeerId } from '../ids.ts'
-import { hasKey } from '../placement/candidates.ts'
 import type { RegistryTable } from './state.ts'
 import type {
   Command,
@@ -61,13 +60,10 @@ export const isStranded = ({ shards }: RegistryState, journal: JournalEntry): bo
   shards.unusual().some((shard) => shard.owner === null && lists(shard, journal)) &&
   !shards.values().some((shard) => shard.owner !== null && lists(shard, journal))
 
-/** The boot for step 2: a host with the key, so that it can copy. Without one, the head does it. */
-export const inspectorOf = ({ peers, boots, keyId }: RegistryState): BootId | undefined =>
+/** The boot for step 2: a host, so that it can copy. Without one, the head does it. */
+export const inspectorOf = ({ peers, boots }: RegistryState): BootId | undefined =>
   [...peers.values()]
-    .filter(
-      (peer) =>
-        peer.canHost && !peer.leaving && hasKey(peer, keyId) && boots.get(peer.boot)?.status === 'live',
-    )
+    .filter((peer) => peer.canHost && !peer.leaving && boots.get(peer.boot)?.status === 'live')
     .sort((a, b) => compareIds(a.peer, b.peer))[0]?.boot
 
 /** Whether `compacted` is due ([erasure-covers-all-journals]). */

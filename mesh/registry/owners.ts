@@ -2,7 +2,6 @@
 
 import { versionAt } from '../capabilities.ts'
 import { type BootId, typeOfActor } from '../ids.ts'
-import { hasKey } from '../placement/candidates.ts'
 import { hasRoom } from '../placement/fit.ts'
 import { followOwner } from './migrations.ts'
 import { occupantOf } from './shard-table.ts'
@@ -28,8 +27,7 @@ export const neededVersion = ({ owner, segments, version = 0 }: ShardEntry): num
 export function canMoveIn(state: RegistryState, boot: BootId, shard: ShardEntry): boolean {
   const peer = ablePeer(state, boot)
   const occupant = occupantOf(shard)
-  if (peer === undefined) return false
-  if (!peer.types.includes(occupant.type) || !hasKey(peer, shard.options.keyId)) return false
+  if (peer === undefined || !peer.types.includes(occupant.type)) return false
   if (versionAt(peer, occupant.type) < neededVersion(shard)) return false
   return hasRoom(occupant, peer.resources, state.shards.at(boot))
 }

@@ -9,7 +9,6 @@
 import type { LogKey } from '../ids.ts'
 import type { Replica } from '../log-types.ts'
 import { resetCopies } from './copies.ts'
-import { erase } from './erasure.ts'
 import { leftBehind } from './recover.ts'
 import { sharing } from './segment-lists.ts'
 import { NO_ACCESS, noErasure, type RegistryTable } from './state.ts'
@@ -84,8 +83,7 @@ export function restoreRegistry(
     table.shards.set(shard.key, { ...shard, segments })
   }
   resetCopies(table, [replica])
-  // Terms restart, so the erasure is reset. A backup can have tombstones, and a running key change needs a new one at once.
+  // Terms restart, so the erasure is reset. A backup can have tombstones.
   const { at, neededAt = at } = table.erasure
   table.erasure = { ...noErasure(at), neededAt }
-  if (table.keyChange) erase(table, { at, all: true })
 }

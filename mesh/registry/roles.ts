@@ -1,5 +1,5 @@
 // The roles of members (docs/adr/0044), and the sets of them to which mesh/grants.ts grants something. Roles have no rank:
-// a web server calls and keeps no copies, and a rented disk keeps copies and must not call.
+// a web server calls and keeps no copies, and a storage server keeps copies and must not call.
 
 export const ROLES = ['call', 'keep', 'host', 'admin'] as const
 /** What a member may do: only use actors; only keep copies; do both, and run and manage actors; or also decide who belongs. */
@@ -39,13 +39,12 @@ interface Offer {
   readonly canKeep: boolean
   readonly types: readonly string[]
   readonly capabilities?: object
-  readonly keyId?: string
-  readonly previousKeyIds?: readonly string[]
+  readonly hasArchiveKey?: boolean
 }
 
-/** What a peer offers, as far as its role allows. Classes and keys of a peer that may not host must influence nothing. */
+/** What a peer offers, as far as its role allows. The classes and the key of a peer that may not host must influence nothing. */
 export function withinRole<Given extends Offer>(offer: Given, role: Role): Given {
   if (isAmong(role, HOSTS)) return offer
-  const { capabilities: _, keyId: __, previousKeyIds: ___, ...rest } = offer
+  const { capabilities: _, hasArchiveKey: __, ...rest } = offer
   return { ...rest, types: [], canHost: false, canKeep: offer.canKeep && role === 'keep' } as Offer as Given
 }

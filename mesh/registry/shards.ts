@@ -10,6 +10,7 @@
 // - [vacant-shard-holds-nothing] A dedicated shard without an actor holds no resources. It reserves them again before an
 //   actor starts in it.
 
+import type { ClassOptions } from '../capabilities.ts'
 import { capabilityAt, type TypeEntry } from '../capabilities.ts'
 import { type ActorKey, type BootId, compareIds, isHashed, peerOfBoot, typeOfActor } from '../ids.ts'
 import { erasable } from './erasure.ts'
@@ -17,7 +18,7 @@ import { forget } from './forgotten.ts'
 import { endDowngrades, shardsOfType } from './migrations.ts'
 import { canMoveIn, moveIn } from './owners.ts'
 import type { RegistryTable } from './state.ts'
-import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry, ShardOptions } from './types.ts'
+import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry } from './types.ts'
 
 /** More than a host can hold. A census stops there, so that the sum over all shards stays a safe integer. */
 const MAX_COUNTED = 2 ** 32
@@ -74,17 +75,12 @@ export function followClasses(table: RegistryTable): void {
   }
 }
 
-function optionsOf({ shards }: RegistryState, key: ActorKey, keyId: string | undefined): ShardOptions {
-  const { options } = shards.types.get(typeOfActor(key))!
-  return {
-    ...options,
-    ...(keyId !== undefined && { keyId }),
-  }
-}
+const optionsOf = ({ shards }: RegistryState, key: ActorKey): ClassOptions =>
+  shards.types.get(typeOfActor(key))!.options
 
 /** The shard with the demands that its next owner has to meet. */
 export function asPlacedNext(state: RegistryState, { vacancy, ...shard }: ShardEntry): ShardEntry {
-  const options = optionsOf(state, shard.key, shard.options.keyId)
+  const options = optionsOf(state, shard.key)
   return { ...shard, options, ...(vacancy === 'vacant' && { vacancy }) }
 }
 
@@ -114,7 +110,7 @@ export function freshShard(state: RegistryState, actor: ActorKey): ShardEntry | 
   return {
     key,
     epoch: state.droppedEpoch + 1, // [epoch-never-repeats]
-    options: optionsOf(state, key, state.keyId),
+    options: optionsOf(state, key),
     owner: null,
     segments: [],
     restarts: 0,

@@ -14,7 +14,6 @@ import type {
   ClockStep,
   CommandResult,
   Erasure,
-  KeyChange,
   PeerEntry,
   RegistryState,
   Report,
@@ -31,8 +30,6 @@ export interface RegistryTable extends RegistryState {
   stamp: number
   clockSteps: readonly ClockStep[]
   succeeds?: string | undefined
-  keyId: string | undefined
-  keyChange: KeyChange | undefined
   restoredFrom?: LogKey
   isPaused?: true
   erasure: Erasure
@@ -74,8 +71,6 @@ export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shard
     meshId,
     stamp: 0,
     clockSteps: [],
-    keyId: undefined,
-    keyChange: undefined,
     erasure: noErasure(0),
     access: NO_ACCESS,
     copies: 1,
@@ -106,8 +101,6 @@ export function encodeRegistry(table: RegistryTable): unknown {
     ...(table.succeeds && { succeeds: table.succeeds }),
     ...(table.restoredFrom && { restoredFrom: table.restoredFrom }),
     ...(table.isPaused && { isPaused: true }),
-    ...(table.keyId === undefined ? {} : { keyId: table.keyId }),
-    ...(table.keyChange && { keyChange: table.keyChange }),
     ...(table.access !== NO_ACCESS && { access: table.access }),
     erasure: table.erasure,
     copies: table.copies,
@@ -154,8 +147,6 @@ type Encoded = {
   succeeds?: string
   restoredFrom?: LogKey
   isPaused?: true
-  keyId?: string
-  keyChange?: KeyChange
   erasure: Erasure
   access?: Access
   copies: number
@@ -197,8 +188,6 @@ export function decodeRegistry(value: unknown, former?: RegistryTable): Registry
     ...(encoded.succeeds && { succeeds: encoded.succeeds }),
     ...(encoded.restoredFrom && { restoredFrom: encoded.restoredFrom }),
     ...(encoded.isPaused && { isPaused: true }),
-    keyId: encoded.keyId,
-    keyChange: encoded.keyChange,
     erasure: encoded.erasure,
     access: encoded.access ?? NO_ACCESS,
     copies: encoded.copies,

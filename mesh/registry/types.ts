@@ -21,11 +21,10 @@ export interface PeerEntry {
   readonly capabilities?: Capabilities
   /** The resources that its actors share; left out if there are none. They stay the same for a boot's whole life. */
   readonly resources?: Resources
-  /** ID of the encryption key that it wants the mesh to use, and those of its other keys. */
-  readonly keyId?: string
-  readonly previousKeyIds?: readonly string[]
   /** It has the address of an archive. */
   readonly canArchive?: boolean
+  /** It has a key for its archive, so no peer writes an archive or a backup without one. */
+  readonly hasArchiveKey?: boolean
   readonly canHost: boolean
   readonly canKeep: boolean
   /** The peer is stopping, or has stopped: its shards move away. It stays a replica until it is replaced. */
@@ -117,15 +116,10 @@ export interface Segment {
   readonly survey?: 'plain' | 'workflows'
 }
 
-export interface ShardOptions extends ClassOptions {
-  /** ID of the key that encrypts its records, unless the key is changing. Only peers with it can own the shard. */
-  readonly keyId?: string
-}
-
 /** Actors of one type that have one owner, and move together (shards.ts). */
 export interface ShardEntry {
   readonly key: ActorKey
-  readonly options: ShardOptions
+  readonly options: ClassOptions
   /** Higher after every change of owner. */
   readonly epoch: number
   readonly owner: BootId | null
@@ -236,7 +230,7 @@ export interface Report {
 /** Actors of one type that ask the same of their owner and their replicas. */
 export interface AlikeActors {
   readonly type: string
-  readonly options: ShardOptions
+  readonly options: ClassOptions
   readonly version: number
   readonly count: number
 }
@@ -263,14 +257,6 @@ export interface Shards extends ReadonlyMap<ActorKey, ShardEntry> {
    * can differ between peers.
    */
   unusual(): readonly ShardEntry[]
-}
-
-/** A running change of the encryption key: keys.ts. */
-export interface KeyChange {
-  /** ID of the old key. */
-  readonly from: string
-  /** Journals with this ordinal or a later one have nothing under the old key. */
-  readonly ordinal: number
 }
 
 /** The newest erasure: erasure.ts. */
@@ -352,9 +338,6 @@ export interface RegistryState {
   readonly restoredFrom?: LogKey
   /** From a restore until the command `resume`. Meanwhile the mesh begins no work of the app by itself. */
   readonly isPaused?: true
-  /** ID of the key that encrypts every actor's data; undefined if nothing is encrypted [one-mesh-key]. */
-  readonly keyId: string | undefined
-  readonly keyChange: KeyChange | undefined
   readonly erasure: Erasure
   readonly access: Access
   /** No new log has fewer replicas, unless its class says so: copies.ts. */
@@ -572,9 +555,6 @@ export type Command =
   | { readonly kind: 'detach'; readonly boot: BootId }
   /** Sets {@link RegistryState.succeeds}. */
   | { readonly kind: 'succeed'; readonly timeline: string }
-  /** `useKey` begins a change to this key. `dropKey` ends a change from it. */
-  | { readonly kind: 'useKey'; readonly keyId: string }
-  | { readonly kind: 'dropKey'; readonly keyId: string }
   /** Ends the pause of a restored mesh. */
   | { readonly kind: 'resume' }
 
@@ -597,7 +577,6 @@ export type RejectReason =
   | 'expired'
   | 'boot-dead'
   | 'store-foreign'
-  | 'wrong-key'
   | 'class-conflict'
   | 'unknown-type'
   | 'stale-epoch'

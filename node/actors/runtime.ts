@@ -1,9 +1,8 @@
 // The actor runtime of one peer. Hosts the actors that the registry gives to this peer, and calls actors on any peer.
 // Clock, randomness and mesh are arguments, so it runs the same in the simulator.
 
+import type { ArchiveAddress } from '../../checkpoint/archive/address.ts'
 import type { OnChange } from '../../checkpoint/records/actor-log.ts'
-import type { Cipher } from '../../checkpoint/records/cipher.ts'
-import { Keyring } from '../../checkpoint/records/keyring.ts'
 import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import { MemoryTable, type SortedTable } from '../../checkpoint/store/sorted-table.ts'
@@ -135,8 +134,6 @@ export interface RuntimeInit {
   readonly services?: Services | undefined
   readonly jobs?: Readonly<Record<string, Job>> | undefined
   readonly consumers?: Readonly<Record<string, Consumer>> | undefined
-  /** The keys that encrypt what actors store, the newest first. */
-  readonly ciphers?: readonly Cipher[]
   /** Where this peer backs the mesh up, if it becomes the archiver. */
   readonly archive?: ArchiveInit | undefined
   readonly logger?: RuntimeLogger
@@ -207,7 +204,6 @@ export class Runtime {
     this.#makeRef = init.makeRef ?? ((referent) => this.#refTo(this.targetOf(referent)))
     this.#statusOf = init.statusOf ?? (() => undefined)
     const limits = { ...defaultLimits, ...init.limits }
-    const cipher = init.ciphers?.length ? new Keyring(init.ciphers, () => mesh.registry?.keyId) : undefined
     const pause = init.pause ?? (() => sleep(clock, 0))
     this.#harness = init.harness
     const limiter = limiterOn(
@@ -255,7 +251,7 @@ export class Runtime {
     const pastLogs = new PastLogs(mesh, store, clock)
     const { archivedJournals = () => this.archiver.journals() } = init
     const copies = new JournalCopies({ reader, pastLogs, archivedJournals, clock })
-    const history = new HistoryReader({ mesh, store, reader, copies, acknowledged, cipher, pause, clock })
+    const history = new HistoryReader({ mesh, store, reader, copies, acknowledged, pause, clock })
     const exchange = new Exchange(mesh, {
       receive: (frame, reply) => this.#hosting.host.receive(frame, reply),
       cancel: (frame) => this.#hosting.host.cancel(frame),
@@ -306,7 +302,6 @@ export class Runtime {
       reader,
       history,
       limits,
-      cipher,
       pause,
       logger,
       events,
@@ -327,6 +322,7 @@ export class Runtime {
       target: (...actor) => this.#appTarget(...actor),
       remove: (target, keepName) => this.#adminCall(target, DELETE, { keepName }),
       openArchive: (at) => this.archiver.open(at),
+      archiveKey: () => this.archiver.key(),
     })
     const firstActors = async (type: string, limit: number) => {
       const { actors, unreadable } = await directory.list({ prefix: `${type}/`, after: '', limit })
@@ -455,8 +451,8 @@ export class Runtime {
   }) as IndexOf
 
   /** The index rows that the classes here make of the states in a backup. */
-  readonly rowsIn = (file: string, types: readonly string[], signal: AbortSignal) =>
-    runningRows(this.#parts, file, types, signal)
+  readonly rowsIn = (backup: ArchiveAddress, types: readonly string[], signal: AbortSignal) =>
+    runningRows(this.#parts, backup, types, signal)
 
   infoOf(type: string): Target['info'] {
     return this.#types.find(type)

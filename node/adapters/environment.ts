@@ -5,7 +5,7 @@ import { BadInputError } from '../api/errors.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { MIN_MEMORY_BYTES } from '../limits/memory-budget.ts'
 import { defaultLog } from '../peer/default-log.ts'
-import { readKeys, readSecret } from './secret-files.ts'
+import { readKey, readSecret } from './secret-files.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
 
@@ -48,7 +48,6 @@ const VARIABLES: Readonly<Record<string, (text: string, name: string) => Partial
   },
   MESH_SECRET: (secret) => ({ secret }),
   MESH_SECRET_FILE: (file, name) => ({ secret: readSecret(name, file, defaultLog) }),
-  MESH_ENCRYPTION_KEY_FILE: (file, name) => ({ encryption: readKeys(name, file) }),
   MESH_RETAINED: (text, name) => ({ retainedBytes: parseBytes(text, name, 0) }),
   MESH_DISK_RESERVE: (text, name) => ({ diskReserveBytes: parseBytes(text, name, 0) }),
   MESH_MEMORY: (text, name) => ({ memoryBytes: parseBytes(text, name, MIN_MEMORY_BYTES) }),
@@ -76,8 +75,24 @@ export function optionsIn(env: Environment): NodeOptions {
 /** The flags of `mesh node` win over the variables. Throws BadInputError. */
 export function archiveIn(
   env: Environment,
-  flags: { readonly archive?: string; readonly archiveDays?: string; readonly archiveRestore?: boolean } = {},
+  flags: {
+    readonly archive?: string
+    readonly archiveKeyFile?: string
+    readonly archiveDays?: string
+    readonly archiveRestore?: boolean
+  } = {},
 ): ArchiveOptions | undefined {
+  // Whoever sets this variable takes the disks and the archive for encrypted.
+  if (env['MESH_ENCRYPTION_KEY_FILE'])
+    throw new BadInputError(
+      'MESH_ENCRYPTION_KEY_FILE is set, but a peer does not encrypt its data directory. Put that on an encrypted volume, and give the key of the archive in MESH_ARCHIVE_KEY_FILE',
+    )
+  if (env['MESH_ARCHIVE_KEY_FILE'] === '')
+    throw new BadInputError(
+      'MESH_ARCHIVE_KEY_FILE is empty. Set it to a file with the key, or unset it to do without encryption',
+    )
+  const keyFile = flags.archiveKeyFile ?? env['MESH_ARCHIVE_KEY_FILE']
+  const keyName = flags.archiveKeyFile === undefined ? 'MESH_ARCHIVE_KEY_FILE' : '--archive-key-file'
   const url = flags.archive ?? (env['MESH_ARCHIVE'] || undefined)
   const days = flags.archiveDays ?? (env['MESH_ARCHIVE_DAYS'] || undefined)
   const daysName = flags.archiveDays === undefined ? 'MESH_ARCHIVE_DAYS' : '--archive-days'
@@ -85,11 +100,16 @@ export function archiveIn(
     throw new BadInputError(`${daysName}: "${days}" is not a number of days; write for example 30`)
   const restore = flags.archiveRestore === true || isOn(env, 'MESH_ARCHIVE_RESTORE')
   if (url !== undefined)
-    return { url, ...(days !== undefined && { retentionDays: Number(days) }), ...(restore && { restore }) }
-  if (days === undefined && !restore) return undefined
+    return {
+      url,
+      ...(keyFile !== undefined && { key: readKey(keyName, keyFile) }),
+      ...(days !== undefined && { retentionDays: Number(days) }),
+      ...(restore && { restore }),
+    }
+  if (keyFile === undefined && days === undefined && !restore) return undefined
   const restoreName = flags.archiveRestore ? '--archive-restore' : 'MESH_ARCHIVE_RESTORE'
   throw new BadInputError(
-    `${restore ? restoreName : daysName} is set, but there is no archive. Give its address in MESH_ARCHIVE or with --archive`,
+    `${keyFile !== undefined ? keyName : restore ? restoreName : daysName} is set, but there is no archive. Give its address in MESH_ARCHIVE or with --archive`,
   )
 }
 

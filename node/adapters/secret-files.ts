@@ -6,10 +6,10 @@ import type { Logger } from '../api/logger.ts'
 import { markPrivate } from '../web/http/private-files.ts'
 
 /** Refuses a key that other users can read, because it protects nothing. */
-export function readKeys(flag: string, file: string): { key: string; previous: string[] } {
-  const [key = '', ...previous] = readTextFile(flag, file).split(/\s+/)
+export function readKey(flag: string, file: string): string {
+  const key = readTextFile(flag, file)
   if (!isPrivate(file)) throw new BadInputError(`${flag}: ${exposed(file)}`)
-  return { key, previous }
+  return key
 }
 
 /** Only warns if other users can read the file, because they may be members. */

@@ -28,7 +28,7 @@ export interface MethodRan extends ActorName, Measured {
   readonly by: 'call' | 'alarm' | 'watch'
   /** As in {@link CallEnded.error}. `INTERRUPTED`: its thread was lost, and the call is retried. */
   readonly error?: string
-  /** The message of the error, which may contain data of the app. Missing for encrypted actors. */
+  /** The message of the error, which may contain data of the app. */
   readonly errorText?: string
 }
 

@@ -331,14 +331,6 @@ export class RoleTooLowError extends MeshError {
   }
 }
 
-/** The mesh, or this data directory, has another encryption key. */
-export class WrongKeyError extends MeshError {
-  override name = 'WrongKeyError'
-  constructor(message: string, options?: MeshErrorOptions) {
-    super('WRONG_KEY', message, options)
-  }
-}
-
 /** Another process listens on that address. */
 export class PortInUseError extends MeshError {
   override name = 'PortInUseError'

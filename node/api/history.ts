@@ -12,8 +12,7 @@ export interface HistoryOptions {
  * The cause of a record: a call, the error of a call with a key or a session, the repeat of a nested call with other
  * arguments, an alarm, a workflow, a hook, a step in the commit of a transaction,
  * the actor's task queue, `createActor`, `restartActor`, `deleteActor`, a rewind, or a restore from a backup or by an import. A
- * snapshot or hand-over is written for the log, for a new class or for the next host. For encrypted actors,
- * the log does not say what was called.
+ * snapshot or hand-over is written for the log, for a new class or for the next host.
  */
 export type HistoryKind =
   | 'call'
@@ -31,7 +30,6 @@ export type HistoryKind =
   | 'restore'
   | 'snapshot'
   | 'handOver'
-  | 'encrypted'
 
 /** One record of an actor. */
 export interface HistoryRecord {

@@ -88,6 +88,4 @@ export interface ExpelOutcome extends RotateOutcome {
   readonly peer: PeerRef
   /** Members that joined with one of its invites. They stay members. */
   readonly invited: readonly PeerRef[]
-  /** The replicas on its disk are encrypted, so it can read them only if it had the encryption key. */
-  readonly isEncrypted: boolean
 }

@@ -72,7 +72,7 @@ export interface MethodMetrics {
   readonly errors: Readonly<Record<string, number>>
   /**
    * The last error that it threw: the name of the actor, the wall-clock time in milliseconds, and the first 300
-   * characters of the message. For an encrypted actor, `text` is only the code or class.
+   * characters of the message.
    */
   readonly lastError?: { readonly name: string; readonly at: number; readonly text: string }
   /** Runs at this moment. */

@@ -140,17 +140,6 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
    * (docs/reference/history.md). They give way when the disk gets short. 0 keeps none. Default: a tenth of the disk.
    */
   readonly retainedBytes?: number
-  /**
-   * Encrypts what actors store (states, arguments, results, task queues) before it leaves this process. `key`: 32 random
-   * bytes, 64 hex digits or base64. Every peer that runs actors needs the same key (`WRONG_KEY`). A peer without it
-   * keeps replicas that it cannot read. A mesh needs the key from its first actor on. To change the key, restart
-   * each peer with the new one as `key` and the old one in `previous` (up to 16), and drop the old one when
-   * {@link NodeStatus.encryption} says so.
-   */
-  readonly encryption?: {
-    readonly key: Uint8Array | string
-    readonly previous?: readonly (Uint8Array | string)[]
-  }
   readonly settings?: NodeSettings
   /** Default: warnings on stderr. */
   readonly logger?: Logger
@@ -205,8 +194,6 @@ export interface NodeStatus {
   readonly registrySafe: boolean
   /** The mesh has accepted this start of the peer, which may now run actors and keep replicas. */
   readonly admitted: boolean
-  /** Left out if the mesh is not encrypted. */
-  readonly encryption?: EncryptionStatus
   /** Pairs of peers that do not reach each other, each once; empty if all is well. */
   readonly missingLinks: readonly MissingLink[]
   /** Pairs of live peers that reach each other only through a third one. */
@@ -241,21 +228,6 @@ export interface NodeStatus {
   readonly memory: { readonly rss: number; readonly heapUsed: number }
   /** Messages since the start, of the protocol and of calls. */
   readonly messages: { readonly sent: number; readonly received: number }
-}
-
-/** The encryption key of a mesh, and how far its change is. */
-export interface EncryptionStatus {
-  /** ID of the key with which the mesh encrypts. */
-  readonly keyId: string
-  /**
-   * `waiting`: some peers have another key first, but not all. `rewriting`: the mesh has taken the new key, and still
-   * needs the old one. `settled`: it needs no key but that of `keyId`.
-   */
-  readonly stage: 'waiting' | 'rewriting' | 'settled'
-  /** While `rewriting`: the actors that may have data under the old key. Otherwise 0. */
-  readonly actorsLeft: number
-  /** What the change waits for, or what to do next, for people. Empty if there is nothing to do. */
-  readonly detail: string
 }
 
 /** Two peers of the mesh without a working link between them. */
@@ -320,8 +292,6 @@ export interface MemberStatus {
   readonly keep: boolean
   /** It has joined without saying whether it keeps copies, so it keeps none. See the option `keep`. */
   readonly visitor?: true
-  /** ID of its encryption key; left out if it has none. */
-  readonly keyId?: string
   /** For how many milliseconds it has had this liveness; 0 if that is unknown. */
   readonly sinceMs: number
 }
@@ -352,6 +322,12 @@ export interface EraseOutcome {
   readonly shards: readonly string[]
 }
 
+/** Options of a backup. */
+export interface BackupOptions {
+  /** Encrypts the file, like the `key` of an archive. Default: the key of this peer's `archive`, if that has one. */
+  readonly key?: Uint8Array | string
+}
+
 /** The result of a backup (docs/operating/backup.md). */
 export interface BackupOutcome {
   readonly file: string
@@ -376,7 +352,7 @@ export interface RestoreOutcome {
 }
 
 /** Options of `verifyArchive`. */
-export interface VerifyOptions extends Pick<NodeOptions, 'encryption'> {
+export interface VerifyOptions {
   /** Is called after every few megabytes. */
   readonly onProgress?: ((progress: Progress) => void) | undefined
 }
@@ -597,7 +573,7 @@ export interface MeshNode {
   /**
    * Reads an actor's state from its log, on any peer and without running its code: also if this peer lacks the class, or
    * if the actor is busy, passivated, stopped or does not start. `notes` says if it may lack something. Rejects with
-   * NOT_FOUND if there is no such actor, with BAD_INPUT if there is no such record or this peer lacks the encryption key,
+   * NOT_FOUND if there is no such actor, with BAD_INPUT if there is no such record,
    * and with MESH_UNAVAILABLE if no replica of the log answers. The state is not migrated: it has the class's type only
    * if `version` is that of the class.
    */
@@ -615,7 +591,7 @@ export interface MeshNode {
   /**
    * The open workflows of all actors: their numbers by method, and one page of them. It wakes no actor. Failed ones are
    * {@link deadLetters}. If any may be missing, `unreadable` says why. Rejects with ROLE_TOO_LOW below the role `host`, and
-   * with BAD_INPUT, also if this peer lacks the encryption key.
+   * with BAD_INPUT.
    */
   workflows(query?: WorkflowQuery): Promise<WorkflowPage>
   /** The consumers that any host declares, by name, each as its host sees it. Rejects with ROLE_TOO_LOW below the role `host`. */
@@ -728,14 +704,14 @@ export interface MeshNode {
    * Writes a backup of the whole mesh, as a consistent cut, into a file on this machine. {@link restoreBackup} makes a new
    * mesh from it. It has every call that was answered before. No call waits for it, so a plain method that is running can be
    * half done in it, as after a crash. Rejects with MESH_UNAVAILABLE if a lost peer is not recovered within a minute, and with BAD_INPUT
-   * if the file cannot be written, or if the mesh is encrypted and this peer lacks the key.
+   * if the file cannot be written, or if there is no key although another peer's archive has one.
    */
-  backup(file: string): Promise<BackupOutcome>
+  backup(file: string, options?: BackupOptions): Promise<BackupOutcome>
   /**
    * Reads the whole archive, and names each object that is missing, damaged or forged. The mesh then uploads again what it
    * still uses. Rejects with BAD_INPUT if this peer lacks the option `archive`, and with MESH_UNAVAILABLE if the store is away.
    */
-  verifyArchive(options?: Pick<VerifyOptions, 'onProgress'>): Promise<ArchiveVerified>
+  verifyArchive(options?: VerifyOptions): Promise<ArchiveVerified>
   /**
    * Lets this mesh go on at an address that has the archive of another one, which is gone for good. It begins a timeline of
    * its own there, which restores then prefer. The older one is deleted after the retention. Needs the role `admin`.
@@ -746,7 +722,7 @@ export interface MeshNode {
    * restoreBackup} makes the same peer again, with an empty disk. Everybody who has the file can join, so treat it like
    * a password.
    */
-  backupPeer(file: string): Promise<void>
+  backupPeer(file: string, options?: BackupOptions): Promise<void>
   /**
    * Gives the actors of a type, or some of them, the states that they had at a time, while calls go on. Each gets a new
    * record, even if it cannot start. One that was deleted since comes back, with its alarms and workflows. Answered calls stay

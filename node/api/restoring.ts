@@ -12,7 +12,10 @@ export interface RestoreActorsOptions {
   readonly gte?: string
   readonly lt?: string
   readonly lte?: string
-  /** A backup file, or the address of any archive. Default: the disks of the peers, and then the archive of this mesh. */
+  /**
+   * A backup file, or the address of any archive. Without a `key` of its own, it is read with that of this peer's `archive`.
+   * Default: the disks of the peers, and then the archive of this mesh.
+   */
   readonly source?: string | ArchiveAddress | undefined
   /** Deletes the actors that were created after that time. Default: they stay as they are. */
   readonly deleteCreated?: boolean | undefined

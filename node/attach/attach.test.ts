@@ -339,15 +339,15 @@ test('nodes that start together found one mesh, and "mesh leave" ends them all',
   await Promise.all(nodes.map(({ closed }) => closed))
 })
 
-test('a process without the key, or with the invite of another mesh, does not attach', async () => {
+test('a process that differs in having a key for the archive, or has the invite of another mesh, does not attach', async () => {
   const { start } = await machine()
-  const encryption = { key: randomBytes(32) }
-  await start({ encryption })
-  await expect(start()).rejects.toMatchObject({ code: 'WRONG_KEY' })
+  const archive = { url: await temporaryDirectory(), key: randomBytes(32) }
+  await start({ archive })
+  await expect(start()).rejects.toThrow('only one has a key')
   const plain = await machine()
   const invite = await (await plain.start()).invite()
-  await expect(plain.start({ encryption })).rejects.toMatchObject({ code: 'WRONG_KEY' })
-  await expect(start({ encryption, invite })).rejects.toMatchObject({ code: 'DATA_DIR_OTHER_MESH' })
+  await expect(plain.start({ archive })).rejects.toThrow('only one has a key')
+  await expect(start({ archive, invite })).rejects.toMatchObject({ code: 'DATA_DIR_OTHER_MESH' })
 })
 
 test('[lock-makes-holder]: a frozen holder keeps the directory, and calls keep their limits', async () => {

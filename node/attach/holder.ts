@@ -141,14 +141,13 @@ export class Holder {
 
   async #welcome(
     channel: Channel,
-    { version, candidate, keyIds, meshId }: Hello,
+    { version, candidate, hasArchiveKey, meshId }: Hello,
   ): Promise<View | Refusal | undefined> {
     const own = this.#init.hello
     const peer = await this.#started.promise
     if (version !== VERSION) return 'version'
-    // A peer that only keeps copies needs no key. Any other would store in the clear what the process means to be encrypted.
-    const needsKey = own.keyIds.length > 0 || (keyIds.length > 0 && own.candidate.versions.size > 0)
-    if (needsKey && !keyIds.some((id) => own.keyIds.includes(id))) return 'key'
+    // Either process may come to write the backups of the other [no-plain-copy-by-accident].
+    if (hasArchiveKey !== own.hasArchiveKey) return 'key'
     if (meshId !== undefined && meshId !== (peer[MESH].pointer?.meshId ?? meshId)) return 'mesh'
     if (!channel.isOpen) return undefined
     this.#releases.meet(candidate)

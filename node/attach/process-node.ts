@@ -593,7 +593,7 @@ function withAbsoluteSource({ source, ...options }: RestoreActorsOptions): Resto
   if (source === undefined) return options
   const address = typeof source === 'string' ? { url: source } : { ...source }
   const url = checkedAddress(address)
-  return { ...options, source: isAbsolute(url) ? url : source }
+  return { ...options, source: isAbsolute(url) ? { ...address, url } : source }
 }
 
 const referentOf = ({ type, name, init }: Referent): Referent => ({ type, name, init })

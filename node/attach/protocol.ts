@@ -21,7 +21,7 @@ export const VERSION = 3
 export interface Hello {
   readonly version: number
   readonly candidate: Candidate
-  readonly keyIds: readonly string[]
+  readonly hasArchiveKey: boolean
   /** That of its invite. */
   readonly meshId: string | undefined
 }

@@ -23,7 +23,7 @@ import { RecheckLog } from '../actors/system/recheck-log.ts'
 import { ActorTypes } from '../actors/type/known-types.ts'
 import { RECHECKS_TYPE } from '../actors/type/reserved.ts'
 import { CLOSE } from '../api/close.ts'
-import { DataDirectoryError, WrongKeyError } from '../api/errors.ts'
+import { BadInputError, DataDirectoryError } from '../api/errors.ts'
 import type { LeaveOutcome, NodeOptions } from '../api/node.ts'
 import { CLOSE_SERVICES_MS, type OpenServices, openServices } from '../api/services.ts'
 import { decodeInvite } from '../net/transport/index.ts'
@@ -103,7 +103,7 @@ export class Tenancy {
     this.#hello = {
       version: VERSION,
       candidate: candidateOf(options, this.checked.release, classes),
-      keyIds: this.checked.ciphers.map(({ keyId }) => keyId),
+      hasArchiveKey: this.checked.archive?.cipher !== undefined,
       meshId: options.invite === undefined ? undefined : decodeInvite(options.invite).meshId,
     }
   }
@@ -360,8 +360,8 @@ const REFUSALS: Readonly<Record<Refusal, (dataDir: string) => Error>> = {
       `the process that holds ${dataDir} has a release of actor-mesh to which this one cannot attach. Stop it first`,
     ),
   key: (dataDir) =>
-    new WrongKeyError(
-      `the process that holds ${dataDir} and this one have no encryption key in common. Give both the same, or stop that one first`,
+    new BadInputError(
+      `of this process and the one that holds ${dataDir}, only one has a key for the archive. Give the key to both, or stop that one first`,
     ),
   mesh: (dataDir) =>
     new DataDirectoryError(

@@ -22,7 +22,7 @@ import type { HostCandidate } from '../../mesh/placement/fit.ts'
 import { classKey } from '../../mesh/registry/class.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
-import { BadInputError, DataDirectoryError, MeshUnavailableError, WrongKeyError } from '../api/errors.ts'
+import { BadInputError, DataDirectoryError, MeshUnavailableError } from '../api/errors.ts'
 import type { Clock, Network, NetworkListener, ServiceFrame } from '../ports/ports.ts'
 import { NO_LIMIT_MS, within } from '../ports/timing.ts'
 import { Background } from '../scheduling/background.ts'
@@ -614,8 +614,6 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         return this.#options.onEvent(effect.event)
       case 'storeForeign':
         return this.fail(new DataDirectoryError('DATA_DIR_COPIED', effect.detail))
-      case 'keyRefused':
-        return this.fail(new WrongKeyError(effect.detail))
       case 'entryRefused':
         return this.fail(new BadInputError(`change the options or classes of this peer: ${effect.detail}`))
       case 'stopAnnounced':

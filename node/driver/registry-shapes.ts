@@ -30,8 +30,6 @@ const PEER = '[A-Za-z0-9][\\w.-]{0,127}'
 const TYPE = `[^/\\s]{1,${MAX_TEXT}}`
 const NAME = `/.{1,${MAX_TEXT}}`
 
-export const anyKeyId = text(MAX_ID, 1)
-export const keyId = optional(anyKeyId)
 export const peer = matching<PeerId>(new RegExp(`^${NOT_INHERITED}${PEER}$`), 'the ID of a peer')
 export const boot = matching<BootId>(new RegExp(`^${PEER}/[\\w.-]{1,100}$`), 'a boot, <peer>/<nonce>')
 export const log = matching<LogKey>(/^[0-9a-f]{64}$/, 'the key of a log')

@@ -101,7 +101,7 @@ export class RetainedLogs {
   constructor(options: RetentionOptions, peer: RetainingPeer) {
     this.#options = options
     this.#peer = peer
-    this.#parts = new PartStore(options.objects, '')
+    this.#parts = new PartStore(options.objects, '', undefined)
     this.#hurry = new Signal(peer.clock)
   }
 

@@ -1,6 +1,8 @@
 // The option `archive` of createNode.
 
 import { isAbsolute, relative, resolve } from 'node:path'
+import type { Cipher } from '../../checkpoint/archive/cipher.ts'
+import { keyIn } from '../actors/archive/archive-key.ts'
 import { checkedAddress } from '../actors/archive/archive-reader.ts'
 import { type ArchiveOptions, RETENTION_DAYS } from '../api/archive.ts'
 import { BadInputError } from '../api/errors.ts'
@@ -11,6 +13,7 @@ const DAY_MS = 24 * 3600_000
 
 export interface CheckedArchive extends ArchiveOptions {
   readonly retentionMs: number
+  readonly cipher: Cipher | undefined
 }
 
 /** Undefined if there is none. Throws BadInputError. */
@@ -19,7 +22,7 @@ export function archiveOf({ archive, dataDir }: NodeOptions): CheckedArchive | u
   const options = typeof archive === 'string' ? { url: archive } : archive
   checkNames(
     options,
-    { url: true, credentials: true, retentionDays: true, restore: true },
+    { url: true, key: true, credentials: true, retentionDays: true, restore: true },
     'options of archive',
   )
   const { retentionDays = RETENTION_DAYS } = options
@@ -33,5 +36,5 @@ export function archiveOf({ archive, dataDir }: NodeOptions): CheckedArchive | u
     throw new BadInputError(
       `the archive ${url} is in the data directory, and would be lost with it. Choose a directory on another disk, or a bucket`,
     )
-  return { ...options, url, retentionMs: retentionDays * DAY_MS }
+  return { ...options, url, retentionMs: retentionDays * DAY_MS, cipher: keyIn(options, 'archive') }
 }

@@ -64,7 +64,6 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
   ],
   retainedBytes: [(value) => Number.isFinite(value) && (value as number) >= 0, 'a number of bytes'],
   diskReserveBytes: [(value) => Number.isFinite(value) && (value as number) >= 0, 'a number of bytes'],
-  encryption: OBJECT,
   settings: OBJECT,
   logger: OBJECT,
   control: FLAG,
@@ -72,12 +71,8 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
   metrics: [isText, "a text: an address such as '127.0.0.1:9464', or only a port"],
 }
 
-/** For functions that can be given the options of createNode, of which they use some. */
-export const withoutNodeOptions = (options: object): object =>
-  Object.fromEntries(Object.entries(options).filter(([name]) => !Object.hasOwn(RULES, name)))
-
 /** Options whose values no message may contain, because messages end up in logs. */
-const SECRETS: ReadonlySet<string> = new Set(['invite', 'secret', 'encryption', 'services', 'archive'])
+const SECRETS: ReadonlySet<string> = new Set(['invite', 'secret', 'services', 'archive'])
 
 /** Throws BadInputError. An undefined option counts as missing, unless it restricts access. */
 export function checkOptions(options: NodeOptions): void {

@@ -27,7 +27,6 @@ import { peerIdOf, startNetwork } from '../net/transport/index.ts'
 import { auditsOf } from '../net/trust/audit.ts'
 import { Authorizer } from '../net/trust/authorizer.ts'
 import { Credentials } from '../net/trust/credentials.ts'
-import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from '../net/trust/encryption-key.ts'
 import { offerMetrics } from '../ops/metrics/offer.ts'
 import { type MeasuredNode, peerState } from '../ops/metrics/peer-state.ts'
 import { ActorView } from '../ops/observe/actor-view.ts'
@@ -88,17 +87,16 @@ export function readOptions(options: NodeOptions) {
   if (options.resources !== undefined) checkResources(options.resources, 'resources of createNode')
   if (options.labels !== undefined) checkLabels(options.labels, 'labels of createNode')
   const memory = memoryBudget(options.memoryBytes, realMemoryLimits())
-  const ciphers = ciphersOf(options.encryption)
   const archive = archiveOf(options)
   checkLastingNames(options.actors ?? {})
   const release = releaseOf(options.release ?? process.env['MESH_RELEASE'])
   const logger = options.logger ?? defaultLog
-  return { settings, memory, ciphers, archive, release, logger, dataDir: resolve(options.dataDir) }
+  return { settings, memory, archive, release, logger, dataDir: resolve(options.dataDir) }
 }
 
 /** Resolves as on-demand.ts says for `createNode`. `restored`: the peer has just restored its mesh, and starts again. */
 export async function startPeer(options: NodeOptions, around: Surroundings, restored = false): Promise<Node> {
-  const { settings, memory, ciphers, archive, release, logger, dataDir } = readOptions(options)
+  const { settings, memory, archive, release, logger, dataDir } = readOptions(options)
   if (options.memoryBytes !== undefined) collectWithin(options.memoryBytes)
   const warnFile = (text: string) => logger.warn(text)
   const watch = watchDisk(storeIn(dataDir), settings.diskTimeoutMs)
@@ -129,7 +127,6 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
     undo.push(() => watch.wait(opening.then(({ store }) => store.close())))
     const directory = await watch.wait(opening, true)
     const { store } = directory
-    await watch.wait(checkKeyOf(directory.keyId, ciphers, warnFile))
     // Peers that have left or were expelled stay on disk, without addresses.
     const neighbours = Object.entries(store.hardState.peers).flatMap(([peer, at]) =>
       at.length > 0 ? [peerId(peer)] : [],
@@ -260,8 +257,11 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
       makeRef: around.makeRef,
       jobs: options.jobs,
       consumers: options.consumers,
-      ciphers,
-      archive: archive && { objects: await openObjects(archive), retentionMs: archive.retentionMs },
+      archive: archive && {
+        objects: await openObjects(archive),
+        key: archive.cipher,
+        retentionMs: archive.retentionMs,
+      },
       // After a fatal error, the warnings about actors are only its consequences, and would hide it.
       logger: {
         info: logger.info.bind(logger),
@@ -291,9 +291,6 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
       const text = typesWithoutClass(state, self, runtime.types)
       if (text !== undefined) warn('TYPE_WITHOUT_CLASS', text)
     })
-    rememberKeys(directory.keyId, ciphers, driver, (err) =>
-      logger.warn({ err }, `cannot write ${directory.keyId}`),
-    )
     const description = {
       name,
       store: store.hardState.storeId,
@@ -302,9 +299,9 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
       types: runtime.types,
       ...(release !== undefined && { release }),
       ...(options.resources && { resources: options.resources }),
-      ...describeKeys(ciphers),
       ...duties.offer,
       ...(archive && { canArchive: true }),
+      ...(archive?.cipher && { hasArchiveKey: true }),
     }
     const startedAt = performance.now()
     const headChanges = new HeadChanges(driver)

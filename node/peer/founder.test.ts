@@ -31,7 +31,7 @@ class Notes extends Actor<{ all: string[] }> {
 }
 
 const secret = '5'.repeat(64)
-const encryption = { key: '7'.repeat(64) }
+const key = '7'.repeat(64)
 const open: MeshNode[] = []
 const dirs: string[] = []
 const logged: string[] = []
@@ -57,7 +57,7 @@ async function start(options: Partial<NodeOptions>): Promise<MeshNode> {
 
 const failure = (options: Partial<NodeOptions>) => start(options).catch((error) => error)
 const notes = (node: MeshNode) => node.actor(Notes, 'ada')
-const restoring = (url: string) => ({ archive: { url, restore: true } })
+const restoring = (url: string, keyed = {}) => ({ archive: { url, restore: true, ...keyed } })
 const archived = (node: MeshNode, time = Date.now()) =>
   vi.waitFor(() => expect(node.status().archive?.newest).toBeGreaterThan(time), 20_000)
 const filesIn = (directory: string): readonly string[] =>
@@ -67,9 +67,9 @@ const filesIn = (directory: string): readonly string[] =>
     .sort()
 
 /** The archive of a mesh that is gone. */
-async function filled(options: Partial<NodeOptions> = {}): Promise<string> {
+async function filled(keyed = {}, options: Partial<NodeOptions> = {}): Promise<string> {
   const archive = join(tempDir(), 'archive')
-  const node = await start({ archive, ...options })
+  const node = await start({ archive: { url: archive, ...keyed }, ...options })
   await notes(node).add('old')
   await node[CLOSE]()
   return archive
@@ -83,18 +83,19 @@ async function identical() {
 }
 
 test('[no-empty-mesh-beside-archive]: a founder refuses, also without the key, and both pieces of advice work', async () => {
-  const [archive, dataDir, other] = [await filled({ encryption }), tempDir(), tempDir()]
-  for (const options of [{ dataDir, secret, encryption }, { dataDir: other }])
+  const [archive, dataDir, other] = [await filled({ key }), tempDir(), tempDir()]
+  const keyed = { url: archive, key }
+  for (const options of [{ dataDir, secret, archive: keyed }, { dataDir: other }])
     expect(await failure({ archive, ...options })).toMatchObject({
       code: 'DATA_DIR_EMPTY',
       message: expect.stringContaining(`mesh restore ${archive} --take-over --data-dir ${options.dataDir}`),
     })
   expect(await notes(await start({ dataDir: other, archive: tempDir() })).list()).toEqual([])
 
-  await expect(restoreBackup(archive, dataDir)).rejects.toThrow('needs its encryption key')
-  await restoreBackup(archive, dataDir, { takeOver: true, encryption })
-  await expect(restoreBackup(archive, dataDir, { encryption })).rejects.toThrow('is not empty')
-  const node = await start({ archive, dataDir, secret, encryption })
+  await expect(restoreBackup(archive, dataDir)).rejects.toThrow('needs its key')
+  await restoreBackup(keyed, dataDir, { takeOver: true })
+  await expect(restoreBackup(keyed, dataDir)).rejects.toThrow('is not empty')
+  const node = await start({ archive: keyed, dataDir, secret })
   expect(await notes(node).list()).toEqual(['old'])
   await archived(node)
 })
@@ -128,7 +129,7 @@ test('a timeline without a moment keeps nobody out', async () => {
 
 test('a member that has lost its store is told of its archive', async () => {
   const dataDir = tempDir()
-  const archive = await filled({ dataDir })
+  const archive = await filled({}, { dataDir })
   rmSync(join(dataDir, 'store'), { recursive: true })
   await expect(start({ dataDir, ...restoring(archive) })).rejects.toThrow(`restore the archive ${archive}`)
 })
@@ -138,7 +139,7 @@ test('[restored-peer-awaits-moment]: a single peer loses its disk again and agai
   const services = vi.fn(() => ({}))
   const all: string[] = []
   for (const note of [undefined, 'a', undefined, 'b', 'c']) {
-    const node = await start({ ...restoring(archive), encryption, services })
+    const node = await start({ ...restoring(archive, { key }), services })
     const { paused, archive: status } = node.status()
     expect(paused).toBe(services.mock.calls.length > 1)
     if (paused) expect(status?.newest).toBeDefined()
@@ -153,11 +154,13 @@ test('[restored-peer-awaits-moment]: a single peer loses its disk again and agai
 })
 
 test('nothing is founded if the restore fails, and the same directory serves once that is mended', async () => {
-  const [archive, dataDir] = [await filled({ encryption }), tempDir()]
+  const [archive, dataDir] = [await filled({ key }), tempDir()]
   const options = { ...restoring(archive), dataDir }
-  await expect(start(options)).rejects.toThrow('needs its encryption key')
-  await expect(start({ ...options, encryption: { key: '8'.repeat(64) } })).rejects.toThrow('Give that key')
-  const second = await start({ ...restoring(archive), encryption })
+  await expect(start(options)).rejects.toThrow('needs its key')
+  await expect(start({ ...restoring(archive, { key: '8'.repeat(64) }), dataDir })).rejects.toThrow(
+    'Give that key',
+  )
+  const second = await start({ ...restoring(archive, { key }) })
   await notes(second).add('second')
   await second[CLOSE]()
   // The first timeline is whole, but must not stand in for the second.
@@ -166,10 +169,13 @@ test('nothing is founded if the restore fails, and the same directory serves onc
   for (const files of [[withMoment!], chunks]) {
     const contents = files.map((file) => readFileSync(file))
     for (const file of files) writeFileSync(file, 'spoiled')
-    await expect(start({ ...options, encryption })).rejects.toThrow("can't be restored")
+    await expect(start({ ...restoring(archive, { key }), dataDir })).rejects.toThrow("can't be restored")
     for (const [n, file] of files.entries()) writeFileSync(file, contents[n]!)
   }
-  expect(await notes(await start({ ...options, encryption })).list()).toEqual(['old', 'second'])
+  expect(await notes(await start({ ...restoring(archive, { key }), dataDir })).list()).toEqual([
+    'old',
+    'second',
+  ])
 })
 
 test.each(['by itself', 'by hand'])('an interrupted restore is cleaned up, and repeated %s', async (how) => {

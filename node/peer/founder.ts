@@ -14,11 +14,11 @@
 import { stat } from 'node:fs/promises'
 import { dirname, isAbsolute } from 'node:path'
 import { openObjects } from '../../checkpoint/archive/address.ts'
+import type { Cipher } from '../../checkpoint/archive/cipher.ts'
 import { missingParent } from '../../checkpoint/archive/directory.ts'
 import { type ObjectStore, StoreUnavailable } from '../../checkpoint/archive/object-store.ts'
 import { BadObject } from '../../checkpoint/archive/parts.ts'
 import { idOf, type Timeline, Timelines } from '../../checkpoint/archive/timelines.ts'
-import type { Keyring } from '../../checkpoint/records/keyring.ts'
 import type { FoundingStage } from '../../mesh/founding.ts'
 import { ArchiveReader, reachOf, readSource, userErrorOf } from '../actors/archive/archive-reader.ts'
 import type { Archiver } from '../actors/archive/archiver.ts'
@@ -31,7 +31,7 @@ import { until } from '../ports/real-world.ts'
 import type { CheckedArchive } from './archive-option.ts'
 import type { DataDirectory } from './directory/data-directory.ts'
 import { asRestore } from './directory/own-store.ts'
-import { fill, keysOf } from './restoring.ts'
+import { fill } from './restoring.ts'
 import { quote } from './shell-quote.ts'
 
 /** A mount or the network of a container may come a few seconds after its process. */
@@ -106,13 +106,13 @@ interface Seen {
 }
 
 async function look(archive: CheckedArchive, parts: FounderParts): Promise<Seen> {
-  const { encryption, joinTimeoutMs = LOOK_MS } = parts.options
+  const { joinTimeoutMs = LOOK_MS } = parts.options
   const deadline = performance.now() + Math.min(LOOK_MS, joinTimeoutMs)
   for (;;) {
     const objects = await openObjects(archive)
     try {
       await checkMounted(archive.url)
-      return await seenIn(objects, keysOf(encryption))
+      return await seenIn(objects, archive.cipher)
     } catch (cause) {
       if (cause instanceof BadObject) return { hasMoment: true }
       if (!(cause instanceof StoreUnavailable)) throw userErrorOf(archive.url, 'used', cause)
@@ -134,8 +134,8 @@ async function checkMounted(url: string): Promise<void> {
   if (isAbsolute(url) && !(await stat(dirname(url)).catch(() => undefined))) throw missingParent(dirname(url))
 }
 
-async function seenIn(objects: ObjectStore, keys: Keyring | undefined): Promise<Seen> {
-  const timelines = new Timelines(objects, { keys })
+async function seenIn(objects: ObjectStore, key: Cipher | undefined): Promise<Seen> {
+  const timelines = new Timelines(objects, key)
   const all = await timelines.all()
   for (const each of all.toReversed()) {
     const { catalog } = await ArchiveReader.of(timelines.storeOf(each), each)
@@ -145,7 +145,7 @@ async function seenIn(objects: ObjectStore, keys: Keyring | undefined): Promise<
 }
 
 async function restore(archive: CheckedArchive, parts: FounderParts): Promise<void> {
-  const { options, directory, driver, logger } = parts
+  const { directory, driver, logger } = parts
   logger.warn(`this peer has no mesh, so it restores the newest moment of ${archive.url}`)
   let reportedAt = performance.now()
   const onProgress = ({ doneBytes, totalBytes }: Progress): void => {
@@ -159,11 +159,12 @@ async function restore(archive: CheckedArchive, parts: FounderParts): Promise<vo
     goOn(parts)
     driver.stop() // It must not take the pointer of another mesh now.
   }
+  const { retentionMs: _, cipher: __, ...source } = archive
   const { at, actors } = await asRestore(directory.path, () =>
-    readSource(archive, 'restored', (objects) =>
+    readSource(source, 'restored', (objects, key) =>
       fill(directory.store, objects, {
         self: driver.self,
-        keys: keysOf(options.encryption),
+        key,
         takeOver: true,
         onProgress,
         beforeFounding,
@@ -176,8 +177,8 @@ async function restore(archive: CheckedArchive, parts: FounderParts): Promise<vo
   )
 }
 
-function filledArchive({ url }: CheckedArchive, { directory, options }: FounderParts): DataDirectoryError {
-  const key = options.encryption === undefined ? '' : ' --encryption-key-file <file>'
+function filledArchive({ url, cipher }: CheckedArchive, { directory }: FounderParts): DataDirectoryError {
+  const key = cipher === undefined ? '' : ' --key-file <file>'
   const command = `mesh restore ${quote(url)} --take-over --data-dir ${quote(directory.path)}${key}`
   return new DataDirectoryError(
     'DATA_DIR_EMPTY',

@@ -21,6 +21,7 @@ import type {
 import type { PeerMetrics } from '../api/metrics.ts'
 import type {
   ActorsRescue,
+  BackupOptions,
   BackupOutcome,
   MeshNode,
   NodeStatus,
@@ -132,16 +133,16 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
     return expelPeer(this.#parts, peer, options)
   }
 
-  async backup(file: string): Promise<BackupOutcome> {
-    return this.#parts.runtime.backups.write(resolve(file))
+  async backup(file: string, options?: BackupOptions): Promise<BackupOutcome> {
+    return this.#parts.runtime.backups.write(resolve(file), options)
   }
-  verifyArchive(options: Pick<VerifyOptions, 'onProgress'> = {}): Promise<ArchiveVerified> {
+  verifyArchive(options: VerifyOptions = {}): Promise<ArchiveVerified> {
     return this.#parts.runtime.archiver.verify(options.onProgress)
   }
   takeOverArchive(): Promise<void> {
     return this.#parts.runtime.archiver.takeOver()
   }
-  async backupPeer(file: string): Promise<void> {
+  async backupPeer(file: string, options: BackupOptions = {}): Promise<void> {
     const { identity, driver, authorizer } = this.#parts
     const { pointer } = driver
     const secret = authorizer.credentials.secret?.secret
@@ -155,12 +156,11 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
       at: Date.now(),
       identity: encodeIdentity(identity),
       secret,
-      keyId: driver.registry?.peers.get(driver.self)?.keyId,
       pointer,
       ancestors: driver.ancestors,
       peers: Object.fromEntries(others.map(({ peer, description }) => [peer, description.addresses])),
     }
-    await writePeerBackup(resolve(file), head, this.#parts.runtime.backups.keys)
+    await writePeerBackup(resolve(file), head, this.#parts.runtime.backups.keyFor(options))
   }
   async restoreActor(backup: string, type: ActorClass | string, name: string): Promise<void> {
     const { runtime } = this.#parts

@@ -8,9 +8,9 @@ import { existsSync } from 'node:fs'
 import { mkdir, readdir, rm, rmdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { BackupFile } from '../../checkpoint/archive/backup-file.ts'
+import type { Cipher } from '../../checkpoint/archive/cipher.ts'
 import type { ObjectStore } from '../../checkpoint/archive/object-store.ts'
 import { idOf, Timelines } from '../../checkpoint/archive/timelines.ts'
-import { Keyring } from '../../checkpoint/records/keyring.ts'
 import { lockDirectory } from '../../checkpoint/store/directory.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { JournalEntry } from '../../mesh/registry/types.ts'
@@ -22,15 +22,12 @@ import { isPeerBackup, type PeerBackup, readPeerBackup } from '../actors/backup/
 import { foundRestoredMesh, type Restored } from '../actors/backup/restored-store.ts'
 import type { ArchiveAddress, ArchiveVerified } from '../api/archive.ts'
 import { BadInputError, DataDirectoryError } from '../api/errors.ts'
-import type { NodeOptions, RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/node.ts'
+import type { RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
 import { refuseOtherFormat } from '../driver/other-format.ts'
-import { writeCheckedFile } from '../net/transport/checked-file.ts'
 import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../net/transport/index.ts'
 import { writePrivateFile } from '../net/transport/private-file.ts'
-import { ciphersOf } from '../net/trust/encryption-key.ts'
 import { realRandom } from '../ports/real-world.ts'
-import { withoutNodeOptions } from './checked-options.ts'
 import {
   asRestore,
   hasBegun,
@@ -41,22 +38,16 @@ import {
 } from './directory/own-store.ts'
 import { IDENTITY_FILE, PEER_FILE, PeerFile, readMembership } from './directory/peer-file.ts'
 
-export function keysOf(encryption: NodeOptions['encryption']): Keyring | undefined {
-  const ciphers = ciphersOf(encryption)
-  return ciphers.length > 0 ? new Keyring(ciphers, () => undefined) : undefined
-}
-
 /** Apps call it through on-demand.ts, which describes it. */
 export async function verifyArchive(
   source: string | ArchiveAddress,
   options: VerifyOptions = {},
 ): Promise<ArchiveVerified> {
-  checkNames(withoutNodeOptions(options), { encryption: true, onProgress: true }, 'options')
-  const keys = keysOf(options.encryption)
-  const { spoiled: _, ...verified } = await readSource(source, 'verified', async (objects) => {
+  checkNames(options, { onProgress: true }, 'options')
+  const { spoiled: _, ...verified } = await readSource(source, 'verified', async (objects, key) => {
     if (await isPeerBackup(objects))
       throw new Unrestorable('it is the backup of one peer', 'Restore it into a spare directory')
-    return verifyObjects(objects, { keys }, options)
+    return verifyObjects(objects, key, options)
   })
   return verified
 }
@@ -67,12 +58,7 @@ export async function restoreBackup(
   dataDir: string,
   options: RestoreOptions = {},
 ): Promise<RestoreOutcome> {
-  checkNames(
-    withoutNodeOptions(options),
-    { encryption: true, at: true, timeline: true, takeOver: true, onProgress: true },
-    'options',
-  )
-  const keys = keysOf(options.encryption)
+  checkNames(options, { at: true, timeline: true, takeOver: true, onProgress: true }, 'options')
   const at = timeOption(options.at)
   if (options.timeline !== undefined && !(Number.isSafeInteger(options.timeline) && options.timeline > 0))
     throw new BadInputError(`timeline is ${options.timeline}: give its number, from 1`)
@@ -85,11 +71,11 @@ export async function restoreBackup(
   }
   try {
     await tidyAfterRestore(path, store)
-    const restored = await readSource(source, 'restored', async (objects) => {
+    const restored = await readSource(source, 'restored', async (objects, key) => {
       if (!(await isPeerBackup(objects)))
-        return asRestore(path, () => beginMesh(path, store, objects, { ...options, keys, at }))
+        return asRestore(path, () => beginMesh(path, store, objects, { ...options, key, at }))
       if (!isNew) throw notEmpty(path, 'the files of another peer')
-      return comeBack(path, store, await readPeerBackup(objects, keys), keys)
+      return comeBack(path, store, await readPeerBackup(objects, key))
     })
     await store.close()
     return restored
@@ -124,7 +110,7 @@ async function empty(path: string): Promise<void> {
   const lock = await lockDirectory({ path: storeIn(path) })
   const remove = (name: string) => rm(join(path, name), { recursive: true, force: true })
   try {
-    for (const name of ['mesh.secret', 'key.id', PEER_FILE, IDENTITY_FILE]) await remove(name)
+    for (const name of ['mesh.secret', PEER_FILE, IDENTITY_FILE]) await remove(name)
     const inStore = (await readdir(storeIn(path))).filter((name) => name !== 'lock')
     for (const name of [...inStore, 'lock']) await remove(join('store', name))
   } finally {
@@ -133,10 +119,8 @@ async function empty(path: string): Promise<void> {
   await rmdir(storeIn(path)) // Windows may keep the name of the lock until it is closed.
 }
 
-export interface Filling
-  extends Omit<RestoreOptions, 'at' | 'encryption'>,
-    Pick<Restored, 'self' | 'beforeFounding'> {
-  readonly keys: Keyring | undefined
+export interface Filling extends Omit<RestoreOptions, 'at'>, Pick<Restored, 'self' | 'beforeFounding'> {
+  readonly key: Cipher | undefined
   readonly at?: number | undefined
 }
 
@@ -163,7 +147,7 @@ async function beginMesh(
 export async function fill(
   store: LogStore,
   objects: ObjectStore,
-  { self, keys, at, timeline, takeOver, onProgress, beforeFounding }: Filling,
+  { self, key, at, timeline, takeOver, onProgress, beforeFounding }: Filling,
 ): Promise<RestoreOutcome> {
   const isFile = objects instanceof BackupFile
   if (isFile && (takeOver || timeline !== undefined))
@@ -171,11 +155,13 @@ export async function fill(
       'it is a backup file, which has no timelines',
       'Leave out the options for an archive',
     )
-  const reader = await ArchiveReader.open(objects, { keys }, { at, timeline })
+  const reader = await ArchiveReader.open(objects, key, { at, timeline })
   const moment = await reader.moment(at)
-  const last = takeOver ? (await new Timelines(objects, {}).all()).at(-1) : undefined
-  const bytesPerBlock = ({ key }: JournalEntry): number =>
-    reader.log(key).entry.bytes / reader.log(key).entry.length
+  const last = takeOver ? (await new Timelines(objects, key).all()).at(-1) : undefined
+  const bytesPerBlock = (journal: JournalEntry): number => {
+    const { bytes, length } = reader.log(journal.key).entry
+    return bytes / length
+  }
   const journals = [...moment.registry.journals.values()]
   const totalBytes = Math.round(journals.reduce((sum, each) => sum + bytesPerBlock(each) * lengthOf(each), 0))
   let doneBytes = 0
@@ -204,14 +190,10 @@ export async function fill(
 async function comeBack(
   path: string,
   store: LogStore,
-  { at, pointer, ancestors, peers, identity, secret, keyId }: PeerBackup,
-  keys: Keyring | undefined,
+  { at, pointer, ancestors, peers, identity, secret }: PeerBackup,
 ): Promise<RestoreOutcome> {
-  if (keyId !== undefined && keys === undefined)
-    throw new Unrestorable('it names an encryption key, but was not made with that key')
   await writePrivateFile(join(path, IDENTITY_FILE), identity)
   const self = peerIdOf(await loadIdentity(join(path, IDENTITY_FILE)))
-  if (keyId !== undefined) await writeCheckedFile(join(path, 'key.id'), { ids: [keyId] })
   if (secret) await writeSecretFile(join(path, 'mesh.secret'), secret)
   await store.persist({ pointer, ancestors, peers })
   return { kind: 'peer', peerId: self, meshId: pointer.meshId, at, actors: 0 }

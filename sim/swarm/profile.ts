@@ -105,8 +105,6 @@ export interface Profile {
   readonly keys: boolean
   /** Clients also start and cancel workflows. */
   readonly workflows: boolean
-  /** Everything is encrypted, and one peer does not have the key. */
-  readonly encrypted: boolean
   /** Plain ledgers answer before they write. So a lost host can lose changes that only their callers know. */
   readonly loose: boolean
   /** The share of calls that ask for a sync before the answer. */
@@ -178,14 +176,13 @@ function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
   const placing = chance(0.4)
     ? pick<Placing>(['zones', 'dedicated', 'slots', 'slots', 'slots', 'head'])
     : undefined
-  const encrypted = !placing && chance(0.15)
   const isolated = chance(0.15)
   const faults = drawFaults(random)
   if (isolated) faults.set(THREAD_FAULT, 1)
   if (faults.size === 0) faults.set('kill', 1)
   // A clock that is months ahead expires all idempotency keys, and makes waits as long.
   const hasRightClocks = !faults.has('clock-jump')
-  const needsAllPeers = placing !== undefined || encrypted
+  const needsAllPeers = placing !== undefined
   return {
     peers: pick([3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 5, 6]),
     ledgers,
@@ -209,7 +206,6 @@ function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
     nested: true,
     keys: hasRightClocks && chance(0.4),
     workflows: hasRightClocks && chance(0.4),
-    encrypted,
     wire: seed % WIRE_EVERY === 0,
     placing,
     // About the time between two calls, so that passivations and calls coincide.
@@ -224,7 +220,7 @@ function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
     proven: chance(0.2) ? 0.3 : 0,
     halfBroken: false,
     isPair: !needsAllPeers && chance(0.2),
-    votes: !encrypted && chance(0.15),
+    votes: chance(0.15),
     forgets: faults.has('absence') || chance(0.1),
     isChained: isChained(seed),
   }
@@ -272,7 +268,6 @@ function halfBroken(profile: Profile, { random }: Dice): Profile {
     nested: false,
     keys: false,
     workflows: false,
-    encrypted: false,
     isolated: false,
   }
   const { registryMaxBlocks: _, ...settings } = profile.settings // which would cause too many terms

@@ -100,7 +100,6 @@ function rescueProfile(seed: number): Profile {
     nested: false,
     keys: false,
     workflows: false,
-    encrypted: false,
     wire: false,
   }
 }

@@ -1,7 +1,6 @@
 // Clients on every peer, which call ledgers and record the answers. history.ts checks the answers; this file only
 // decides on the calls and interprets their outcomes.
 
-import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId } from '../../mesh/ids.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
 import type { ActorClass } from '../../node/api/actor.ts'
@@ -58,7 +57,7 @@ export class Workload {
   }
 
   /** Adds a runtime to a new process, and starts its clients. `others`: its classes besides the ledgers. */
-  start(mesh: SimMesh, peer: SimPeer, others: readonly ActorClass[], cipher?: Cipher): Runtime {
+  start(mesh: SimMesh, peer: SimPeer, others: readonly ActorClass[]): Runtime {
     const { driver, store, clock } = peer
     const { idleMs, isSliced } = this.#profile
     const types = [...ledgersOf(this.#profile.placing, this.#profile, this.history.lives), ...others]
@@ -84,7 +83,6 @@ export class Workload {
         ...(this.#profile.isChained && { smallBytes: 0 }),
         ...(isSliced && { largeBytes: 0, sliceBytes: 24 }),
       },
-      ...(cipher && { ciphers: [cipher] }),
     })
     this.runtimes.set(peer.id, runtime)
     let ownerless: readonly Named[] = []

@@ -1,7 +1,6 @@
 // A simulated mesh with one profile. Starts and ends its peers, and keeps track of faults until everything is repaired.
 // faults.ts has the effects of the faults.
 
-import { Cipher } from '../../checkpoint/records/cipher.ts'
 import type { Crash, DiskImage } from '../../checkpoint/store/memory-disk.ts'
 import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { Replica } from '../../mesh/log-types.ts'
@@ -33,21 +32,12 @@ import { Workload } from './workload.ts'
 /** Number of the first base peer. Others can join with lower IDs. */
 const FIRST = 10
 
-/** Never the founder of the mesh, which decides on the key. */
-const KEYLESS = nameOf(FIRST + 1)
-
 /** The replica count of most classes. At least so many peers stay. */
 export const COPIES = 3
 
 const REMOVE_AGAIN_MS = 500
 
 const FORGETFUL = { ...defaultMembershipSettings, forgetAfterMs: 2000 }
-
-/** Always returns the same bytes for a seed. */
-function bytesFrom(seed: number): (size: number) => Uint8Array {
-  const random = seededRandom(seed ^ 0x27c1)
-  return (size) => Uint8Array.from({ length: size }, () => Math.floor(random() * 256))
-}
 
 /** Ends a peer at its n-th operation from now on. */
 interface Trap {
@@ -95,7 +85,6 @@ export class World {
   readonly #trace: (line: string) => void
   readonly #first: readonly PeerId[]
   #isVoting = false
-  readonly #cipher: Cipher | undefined
   readonly #lasting = new Set<() => void>()
   /** Of every journal that any registry has had. */
   readonly #replicas = new Map<LogKey, readonly Replica[]>()
@@ -109,7 +98,6 @@ export class World {
       nameOf(FIRST + index),
     )
     this.#first = peers
-    this.#cipher = profile.encrypted ? new Cipher(new Uint8Array(32).fill(7), bytesFrom(seed)) : undefined
     this.work = new Workload(profile, seededRandom(seed ^ 0x0a11))
     this.kv = profile.kv ? new KvWork(profile, seededRandom(seed ^ 0x0b22)) : undefined
     this.nested = profile.nested ? new NestedWork(profile, seededRandom(seed ^ 0x0c33)) : undefined
@@ -132,13 +120,7 @@ export class World {
         NESTED_TYPE,
       ],
       wire: profile.wire,
-      describe: (id) => {
-        const cipher = this.#cipherOf(id)
-        return {
-          ...offers(this.work.demand, Number(id.slice(-2))),
-          ...(cipher && { keyId: cipher.keyId }),
-        }
-      },
+      describe: (id) => offers(this.work.demand, Number(id.slice(-2))),
       capabilities: (id) => this.work.runtimes.get(id)!.capabilities,
       onStart: (peer) => this.#started(peer),
       onEvent: (id, event) => {
@@ -149,9 +131,9 @@ export class World {
     })
     this.invariants = new Invariants(this.mesh)
     this.machines = new Machines(this.mesh, this.invariants, COPIES)
-    // A deleted actor's tokens are gone, and encrypted ones cannot be found on disk.
+    // A deleted actor's tokens are gone.
     this.history.onWrote = (actor, token) => {
-      if (!profile.encrypted && !this.history.lives.mayHaveEnded(actor)) this.machines.answered(token)
+      if (!this.history.lives.mayHaveEnded(actor)) this.machines.answered(token)
     }
     this.availability = isServed ? new Availability(this.mesh, () => this.#groupsThatServe()) : undefined
     if (profile.halfBroken)
@@ -470,11 +452,6 @@ export class World {
     for (const runtime of this.work.runtimes.values()) runtime.close()
   }
 
-  /** All peers but one have the key. That one can still keep copies and be head. */
-  #cipherOf(id: PeerId): Cipher | undefined {
-    return id === KEYLESS ? undefined : this.#cipher
-  }
-
   /** All members but one, in each way that leaves enough [serves-without-minority]. */
   #groupsThatServe(): readonly (readonly PeerId[])[] {
     const { members, leaving, removing } = this
@@ -557,16 +534,11 @@ export class World {
     })
     this.onStarted(peer)
     this.oracle.watch(peer)
-    const runtime = this.work.start(
-      this.mesh,
-      peer,
-      [
-        ...(this.nested?.classes(peer) ?? []),
-        ...(this.keyed?.classes(peer) ?? []),
-        ...(this.workflows?.classes(peer) ?? []),
-      ],
-      this.#cipherOf(peer.id),
-    )
+    const runtime = this.work.start(this.mesh, peer, [
+      ...(this.nested?.classes(peer) ?? []),
+      ...(this.keyed?.classes(peer) ?? []),
+      ...(this.workflows?.classes(peer) ?? []),
+    ])
     this.kv?.start(this.mesh, peer, runtime)
     this.nested?.start(this.mesh, peer, runtime)
     this.keyed?.start(this.mesh, peer, runtime)

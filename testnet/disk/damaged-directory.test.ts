@@ -89,15 +89,14 @@ async function loneDirectory(): Promise<string> {
 }
 
 describe('small files', () => {
-  const CHECKED = ['identity.key', 'mesh.secret', 'peer.json', 'access.json', 'key.id', 'listen.json']
+  const CHECKED = ['identity.key', 'mesh.secret', 'peer.json', 'access.json', 'listen.json']
   const FILES = [...CHECKED, 'store/place.json']
 
   test.each([1, 3].flatMap((size) => DAMAGES.map((damage) => [damage, size] as const)))(
     '%s each, in a mesh of %i: the same peer returns, with the same secret',
     { timeout: 120_000 },
     async (damage, size) => {
-      const options = { encryption: { key: randomBytes(32) } }
-      let [node, ...others] = await meshOf(size, options)
+      let [node, ...others] = await meshOf(size)
       const { dataDir, peerId } = node
       const read = (name: string) => readFileSync(join(dataDir, name))
       const keys = () => [read('identity.key'), read('mesh.secret')]
@@ -109,7 +108,7 @@ describe('small files', () => {
         const isNoticed = damage !== 'delete' && CHECKED.includes(name)
         if (isNoticed)
           expect(await findingsIn(dataDir)).toEqual([{ heals: true, text: expect.stringContaining(file) }])
-        node = await start({ ...options, dataDir })
+        node = await start({ dataDir })
         if (isNoticed) expect(log).toContainEqual(expect.stringContaining(file))
         expect([node.peerId, keys(), await add(node)], name).toEqual([peerId, before, round + 2])
         expect(await findingsIn(dataDir)).toEqual([])
@@ -193,7 +192,7 @@ describe('the inventory of sleeping actors', () => {
     'it %s, in a mesh of %i: every actor is there, with all copies',
     { timeout: 120_000 },
     async (_how, size, spoil) => {
-      const nodes = await meshOf(size, options)
+      const nodes = await meshOf(size)
       // Only the replicas of a cold segment have an inventory, and all actors may have fallen asleep in open journals.
       const withInventory = () => nodes.find(({ dataDir }) => existsSync(join(dataDir, 'inventory')))
       await addToAll(nodes[0], 1)

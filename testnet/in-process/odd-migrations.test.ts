@@ -56,7 +56,7 @@ test.each([
   expect(await mesh.node.migrate('Account')).toMatchObject(failed)
 })
 
-test('each host that finds a state unfit logs why, because the notice of an encrypted one does not say it', async () => {
+test('each host that finds a state unfit logs why', async () => {
   const lines: string[] = []
   await using mesh = await createTestMesh({ peers: 1, actors: { Owned }, log: (line) => lines.push(line) })
   await mesh.actor(Owned, 'odd', 'odd').touch()

@@ -7,10 +7,6 @@ export const BLOB_BYTES = 512 * 1024
 /** Within the limit of one change. */
 const BLOBS_PER_CHANGE = 120
 
-/** Part of every blob. A storage engine cannot compress it. */
-export const MARK = 'kJ9-plain-x2Qv7Rt0'
-const mark = new TextEncoder().encode(MARK)
-
 export const LARGE_IDLE_MS = 2000
 
 export class Large extends Actor<{ blobs: Map<number, Uint8Array>; tokens: string[] }> {
@@ -29,7 +25,6 @@ export class Large extends Actor<{ blobs: Map<number, Uint8Array>; tokens: strin
     for (let n = from; n < to; n++) {
       const blob = new Uint8Array(BLOB_BYTES).fill(n)
       blob.fill((this.state.blobs.get(n)?.[1] ?? 0) + 1, 1, -1) // A patch has only the bytes that differ.
-      blob.set(mark, BLOB_BYTES / 2)
       this.state.blobs.set(n, blob)
     }
     return this.state.blobs.size

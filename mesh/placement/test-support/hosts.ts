@@ -32,7 +32,6 @@ export function objection(shard: HostedShard, peer: Peer, peers: readonly Peer[]
   if (!peer.types.includes(shard.type)) return 'type'
   if ((peer.capabilities?.[shard.type]?.version ?? 0) < (shard.version ?? 0)) return 'version'
   for (const [label, value] of Object.entries(shard.labels)) if (peer.labels[label] !== value) return 'labels'
-  if (shard.keyId !== undefined && shard.keyId !== peer.keyId) return 'key'
   if (owner === 'head' && peer !== headOf(peers)) return 'not the head'
   const there = [...owners.values()].filter(
     (other) => other.owner === peer.boot && other.shard.key !== shard.key,
@@ -64,11 +63,9 @@ export const anyPeer = (name: string): fc.Arbitrary<Peer> =>
       live: fc.constantFrom(true, true, true, false),
       leaving: fc.constantFrom(false, false, false, true),
       types: fc.constantFrom(types, types, ['Counter']),
-      keyId: maybe(fc.constantFrom('k1', 'k1', 'k2')),
       version: fc.constantFrom(0, 1, 1),
     })
-    .map(({ slots, live, leaving, types: runs, keyId, version, ...labels }) => ({
-      ...(keyId === undefined ? {} : { keyId }),
+    .map(({ slots, live, leaving, types: runs, version, ...labels }) => ({
       boot: bootId(peerId(name), '1'),
       peer: peerId(name),
       live,
@@ -87,11 +84,9 @@ const anyShard = (name: string): fc.Arbitrary<HostedShard> =>
       labels: fc.constantFrom({}, {}, {}, { disk: 'ssd' }, { zone: 'north', disk: 'ssd' }),
       resources: maybe(fc.constantFrom({ slots: 0.1 }, { slots: 1 }, { slots: 0.25 })),
       owner: fc.option(fc.constant('head' as const), { nil: undefined, freq: 6 }),
-      keyId: fc.option(fc.constant('k1'), { nil: undefined, freq: 8 }),
       version: fc.constantFrom(0, 0, 1),
     })
-    .map(({ type, labels, keyId, version, ...placement }) => ({
-      ...(keyId === undefined ? {} : { keyId }),
+    .map(({ type, labels, version, ...placement }) => ({
       key: actorKey(type, name),
       type,
       version: type === 'Counter' ? version : 0,

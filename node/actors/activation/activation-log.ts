@@ -11,7 +11,6 @@ import { BEGINNING, isKept, isTombstone, NEVER, type Place } from '../../../chec
 import type { Stored } from '../../../checkpoint/records/replay.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
-import { cipherFor } from '../messages/encryption.ts'
 import { SegmentUnreachable } from '../storage/read/journal-reader.ts'
 import { isExpired, type Passive } from '../storage/read/passive.ts'
 import { deltasAfter, type Newest, type RestoredFrom, restore } from '../storage/read/restore.ts'
@@ -213,13 +212,7 @@ export class ActivationLog {
     const { key: actor, incarnation } = this.entry
     const read = async (last: Link, kept: Link) => {
       if (linksOf(last).some(services.journals.isLost)) throw new Error('some deltas are lost')
-      const found = await deltasAfter(
-        services,
-        { actor, incarnation },
-        last,
-        kept,
-        cipherFor(this.entry, services.cipher),
-      )
+      const found = await deltasAfter(services, { actor, incarnation }, last, kept)
       if (found === undefined) throw new Error('the deltas are too large to restate')
       return found.deltas
     }
@@ -257,7 +250,6 @@ export class ActivationLog {
       slicing: services.slicing,
       isGone,
       makeRef,
-      cipher: cipherFor(entry, services.cipher),
       mark: this.side.mark,
       smallBytes: isAlwaysWhole ? undefined : services.limits.smallBytes,
       baseOf: this.side.baseOf.bind(undefined, entry.key),
@@ -294,9 +286,8 @@ export class ActivationLog {
   async #read(): Promise<void> {
     const { services, find } = this.#init
     const { key } = this.entry
-    const cipher = cipherFor(this.entry, services.cipher)
     const found = await find()
-    const read = found && (await restore(services, key, found, cipher))
+    const read = found && (await restore(services, key, found))
     if (this.#failure !== undefined) throw this.#failure.error
     this.isLoaded = true
     if (found === undefined || read === undefined) return

@@ -163,9 +163,7 @@ export class Activator {
       return
     }
     jobs.report(`${cause} (on ${services.mesh.self})`)
-    // The registry is on every disk, and a message can contain parts of an encrypted state.
-    const isSecret = entry.options.keyId !== undefined
-    const shown = isSecret ? `${what} failed. The log of its host says why` : clipped(cause)
+    const shown = clipped(cause)
     if (living !== undefined && !isEnding(living) && !isUnfit)
       this.#record(afterFailure(living.taskQueue.health, entry.key, info, shown))
     const isListed = isUnfit && living !== undefined

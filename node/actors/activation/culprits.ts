@@ -57,7 +57,7 @@ export class Culprits {
     const shard = origin && this.#mesh.registry?.shards.of(origin.actor)
     if (origin === undefined || shard?.owner !== this.#mesh.boot) return false
     const { actor, method } = origin
-    const args = origin.args === undefined || shard.options.keyId !== undefined ? '' : digestOf(origin.args)
+    const args = origin.args === undefined ? '' : digestOf(origin.args)
     outside(() => {
       this.#tell({ actor, method, args })
       this.#mesh.flush()

@@ -140,7 +140,6 @@ const measuredOf = ({ entry, info, services }: ExecutionInit) => ({
   peer: services.mesh.self,
   type: info.name,
   name: nameOfActor(entry.key),
-  entry,
   clock: services.clock,
 })
 
@@ -603,7 +602,7 @@ export class Execution {
   #measure({ frame, alarm, arrivedAt }: Job, since: number, span?: RunSpan, error?: Failure): void {
     span?.end(error && errorType(error))
     this.#measured ??= measuredOf(this.#init)
-    const { peer, type, name, entry, clock } = this.#measured
+    const { peer, type, name, clock } = this.#measured
     const run: MethodRan = {
       peer,
       type,
@@ -613,7 +612,7 @@ export class Execution {
       waitedMs: since - arrivedAt,
       durationMs: clock.now() - since,
     }
-    publishRun(entry, run, error)
+    publishRun(run, error)
   }
 
   /** Counts the work as running until it has returned. */

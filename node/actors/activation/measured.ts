@@ -19,10 +19,10 @@ export const actorHere = ({ key }: ActorEntry, peer: string): ActorHere => ({
   name: nameOfActor(key),
 })
 
-export function publishRun(entry: ActorEntry, run: MethodRan, error: Failure | undefined): void {
+export function publishRun(run: MethodRan, error: Failure | undefined): void {
   // A conflict between transactions is no fault of the method, and must raise no alert.
   if (error === undefined || errorType(error) === 'TRANSACTION_ABORTED') return methodRan.publish(run)
-  const hasText = error !== 'INTERRUPTED' && entry.options.keyId === undefined
+  const hasText = error !== 'INTERRUPTED'
   methodRan.publish({ ...run, error: errorType(error), ...(hasText && { errorText: error.message }) })
 }
 

@@ -47,13 +47,10 @@ const BLAMELESS = { lost: 0, lostAt: 0 }
 
 export const START: Work = { method: '', args: '' }
 
-/** Identifies work by method and arguments. Encrypted actors get no hash, because it would help to guess the arguments. */
-export const workOf = (
-  { options }: ActorEntry,
-  { method, args }: Pick<CallFrame, 'method' | 'args'>,
-): Work => ({
+/** Identifies work by method and arguments. */
+export const workOf = ({ method, args }: Pick<CallFrame, 'method' | 'args'>): Work => ({
   method,
-  args: options.keyId === undefined ? digestOf(args) : '',
+  args: digestOf(args),
 })
 
 function itemOf(

@@ -1,7 +1,6 @@
 // Everything that the actors of one boot share.
 
 import type { ActorLog, OnChange, Slicing } from '../../../checkpoint/records/actor-log.ts'
-import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
@@ -64,8 +63,6 @@ export interface HostServices {
   readonly slicing: Slicing
   /** Makes references in states and arguments usable. */
   readonly makeRef: MakeRef
-  /** For encrypted actors; undefined if this peer has no key. */
-  readonly cipher: Keyring | undefined
   readonly clock: Clock
   /** Reports an error that no caller gets. */
   readonly warn: (about: Pick<ActorEntry, 'key'>, text: string, error: unknown) => void

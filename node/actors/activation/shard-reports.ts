@@ -167,10 +167,7 @@ export class ShardReports {
   unfit(actor: ActorEntry, why: string): boolean {
     const others = this.#shardOf(actor)?.notices?.filter((each) => each.actor !== actor.key) ?? []
     if (others.filter(({ status }) => status === 'unfit').length >= MAX_NOTICES) return false
-    // The registry is on every disk, and a message can contain parts of an encrypted state.
-    const isSecret = actor.options.keyId !== undefined
-    const text = isSecret ? 'its state cannot be converted. The log of its host says why' : clipped(why)
-    void this.#notice(actor, 'unfit', `${text}. ${adviceForUnfit(actor.key)}`)
+    void this.#notice(actor, 'unfit', `${clipped(why)}. ${adviceForUnfit(actor.key)}`)
     const isNew = this.#reasons.get(actor.key) !== why
     this.#reasons.set(actor.key, why)
     return isNew

@@ -39,7 +39,7 @@ export const mayBeRetry = (
 ): boolean => lost > 0 || (key !== undefined && mesh.registry?.shards.of(entry.key)?.crashes !== undefined)
 
 const isBlamed = ({ entry, services }: Actor, { frame }: Job): boolean =>
-  services.poisonChecks.lostWith(entry, () => workOf(entry, frame)) > 0
+  services.poisonChecks.lostWith(entry, () => workOf(frame)) > 0
 
 /** Registers a suspect while its actor starts. Returns `reply`, wrapped to end the check. */
 export function expecting(
@@ -49,7 +49,7 @@ export function expecting(
   reply: Reply,
 ): Reply {
   const end = mayBeRetry(entry, services, frame)
-    ? services.poisonChecks.expect(entry, () => workOf(entry, frame))
+    ? services.poisonChecks.expect(entry, () => workOf(frame))
     : undefined
   if (end === undefined) return reply
   return (answer) => {
@@ -67,7 +67,7 @@ export async function registerSuspect(
 ): Promise<Answer | undefined> {
   const { entry, services } = actor
   const tryIt = async (each: Job): Promise<void> => {
-    const end = await services.poisonChecks.begin(entry, workOf(entry, each.frame)).catch(() => undefined)
+    const end = await services.poisonChecks.begin(entry, workOf(each.frame)).catch(() => undefined)
     if (isOver()) end?.()
     else if (end !== undefined) each.endPoisonCheck = end
   }
@@ -76,7 +76,7 @@ export async function registerSuspect(
   if (together.length === 0 || isBlamed(actor, job)) await tryIt(job)
   else await Promise.all([job, ...together].map(tryIt))
   if (job.endPoisonCheck !== undefined || isOver()) return undefined
-  const work = workOf(entry, job.frame)
+  const work = workOf(job.frame)
   const error = quarantinedError(entry, work)
   services.warn(entry, 'a call is quarantined', error)
   const refused = { kind: 'error', error: toFrame(error), isRefusal: true } as const
@@ -87,7 +87,7 @@ export async function registerSuspect(
 export const workflowPoisonChecks =
   ({ entry, services: { poisonChecks, clock, warn } }: Actor): WorkflowParts['beginPoisonCheck'] =>
   async (query, wasInterrupted, isWanted) => {
-    const work = workOf(entry, query)
+    const work = workOf(query)
     const isSuspect =
       wasInterrupted ||
       poisonChecks.isSuspectStart(entry, false) ||

@@ -2,10 +2,8 @@
 // like any other call, so each takes effect once. execution.ts runs those that an object can do in its turn, and
 // admin-calls.ts the others.
 
-import { isBytes } from '../../../checkpoint/realms.ts'
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { decode, decodeArguments, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
-import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import { isKept } from '../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -16,7 +14,6 @@ import {
   taskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
 import { bytes, count, flag, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
-import type { ActorKey } from '../../../mesh/ids.ts'
 import { BadInputError, MeshError } from '../../api/errors.ts'
 import { tooLarge } from '../execute/method-errors.ts'
 import { UnfitState, whySchemaRefuses } from '../execute/migration.ts'
@@ -111,19 +108,6 @@ export const toSend = ({
   fields,
 })
 
-/** Encrypts a state for a restore. That proves that the sender has the key, which any peer could merely claim. */
-export const wrapped = (
-  actor: ActorKey,
-  state: SentState,
-  cipher: Keyring | undefined,
-): SentState | Uint8Array => cipher?.encrypt({ what: 'sent', actor }, encode(state)) ?? state
-
-/** Undefined if it is no state, or only one side has a key. Throws if the keys differ. */
-function unwrapped(actor: ActorKey, sent: unknown, cipher: Keyring | undefined): SentState | undefined {
-  if (cipher === undefined) return tryRead(sentState, sent)
-  return isBytes(sent) ? tryRead(sentState, decode(cipher.decrypt({ what: 'sent', actor }, sent))) : undefined
-}
-
 interface Actor {
   readonly entry: ActorEntry
   readonly info: TypeInfo
@@ -142,13 +126,13 @@ export interface Replacement extends Pick<SentState, 'mayReplace' | 'partners' |
 /** Reads the state that the call names or brings. The current state plays no part. */
 export async function replacementIn(frame: CallFrame, actor: Actor): Promise<Replacement> {
   const { entry, services } = actor
-  const { history, makeRef, cipher } = services
+  const { history, makeRef } = services
   const [source] = decodeUser(frame.args, makeRef) as readonly unknown[]
   if (typeof source === 'number') {
     const earlier = await history.stateAt(entry, source, makeRef)
     return { did: `#rewind ${source}`, stored: await currentOf(actor, earlier), alarms: [] }
   }
-  const sent = unwrapped(entry.key, source, cipher)
+  const sent = tryRead(sentState, source)
   if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs the number of a record`)
   const { version, fields, init, alarms = [], mayReplace, partners, isTrial } = sent
   const state = decodeUser(sent.state, makeRef) as object

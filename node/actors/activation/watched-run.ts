@@ -29,7 +29,7 @@ export interface WatchedParts extends LiveActorInit {
 /** Gives the feed the result on the newest state, in a turn. False if the object cannot do that any more, or at a cancellation. */
 export async function runWatched(parts: WatchedParts, feed: Feed, reading: Reading): Promise<boolean> {
   const { entry, services, log, mayRead } = parts
-  const work = () => workOf(entry, feed)
+  const work = () => workOf(feed)
   let endPoisonCheck: EndPoisonCheck | undefined
   if (
     feed.isSuspect ||
@@ -78,7 +78,7 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
     span?.end(error && errorType(error))
     if (!methodRan.hasSubscribers) return true
     const actor = { peer: mesh.self, type: info.name, name: nameOfActor(entry.key) }
-    publishRun(entry, { ...actor, method, by: 'watch', waitedMs: 0, durationMs: feed.ranMs }, error)
+    publishRun({ ...actor, method, by: 'watch', waitedMs: 0, durationMs: feed.ranMs }, error)
     return true
   }
   const { cancellation } = reading

@@ -7,21 +7,21 @@ import { BadInputError, MeshError, NotFoundError } from '../../api/errors.ts'
 import type { ImportedActor, ImportOptions } from '../../api/inspection.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { checkHost } from '../../driver/rights.ts'
-import { EXISTS, type SentState, wrapped } from '../activation/system-calls.ts'
+import { EXISTS, type SentState } from '../activation/system-calls.ts'
 import { isForwardedAgain } from '../call/forwarded.ts'
 import type { Target } from '../call/target.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { IMPORT } from '../type/reserved.ts'
 import type { Directory } from './directory.ts'
 
-interface Parts extends Pick<RuntimeParts, 'mesh' | 'client' | 'cipher'> {
+interface Parts extends Pick<RuntimeParts, 'mesh' | 'client'> {
   readonly directory: Directory
   readonly remove: () => Promise<void>
 }
 
 /** Resolves with whether anything was changed. */
 export async function importActor(
-  { mesh, client, cipher, directory, remove }: Parts,
+  { mesh, client, directory, remove }: Parts,
   target: Target,
   given: ImportedActor,
   options: ImportOptions,
@@ -29,8 +29,6 @@ export async function importActor(
   checkHost(mesh, 'importing an actor')
   checkNames(options, { replace: true }, 'options')
   const mayReplace = options.replace === true
-  if (mesh.registry?.keyId !== undefined && cipher === undefined)
-    throw new BadInputError('this mesh is encrypted. Import the actor on a peer that has the key')
   const sent = given.state === undefined ? undefined : { ...sentOf(given), mayReplace }
   try {
     if (sent === undefined) {
@@ -39,7 +37,7 @@ export async function importActor(
     }
     // The owner decides that, too. But an admin call would first end the object of a running actor.
     if (!mayReplace && !isForwardedAgain() && (await directory.has(target.key))) return false
-    await client.call(target, IMPORT, [wrapped(target.key, sent, cipher)], { maxRetries: -1 }, 'system')
+    await client.call(target, IMPORT, [sent], { maxRetries: -1 }, 'system')
     return true
   } catch (error) {
     if (

@@ -1,6 +1,5 @@
 // With a real disk, where sleeping actors leave the memory. actors/admin/open-workflows.test.ts has several peers.
 
-import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -24,12 +23,11 @@ class Order extends Actor<{ notes: string }> {
   }
 }
 
-test('encrypted workflows in cold segments are counted, and leave the list when they end', async () => {
+test('workflows in cold segments are counted, and leave the list when they end', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'workflows-'))
   const node = await createNode({
     dataDir,
     actors: { Order },
-    encryption: { key: randomBytes(32) },
     settings: { journalMaxBytes: 128 * 1024 },
   })
   onTestFinished(async () => {

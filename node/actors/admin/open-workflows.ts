@@ -21,7 +21,6 @@ import {
   listPlace,
   oldestOf,
   placeInList,
-  WORKFLOW_LIST,
   WORKFLOWS,
   type WorkflowsWanted,
 } from '../messages/open-workflow-requests.ts'
@@ -34,14 +33,11 @@ export class OpenWorkflows {
 
   constructor(parts: RuntimeParts) {
     this.#parts = parts
-    parts.mesh.answer(WORKFLOWS, async (wanted) => {
-      const answer = encode(await parts.hosting().host.census.answer(wanted))
-      return parts.cipher?.encrypt(WORKFLOW_LIST, answer) ?? answer
-    })
+    parts.mesh.answer(WORKFLOWS, async (wanted) => encode(await parts.hosting().host.census.answer(wanted)))
   }
 
   async page(query: WorkflowQuery = {}): Promise<WorkflowPage> {
-    const { mesh, checkOpen, cipher } = this.#parts
+    const { mesh, checkOpen } = this.#parts
     checkOpen()
     checkHost(mesh, 'listing workflows')
     const wanted = this.#checked(query)
@@ -49,8 +45,6 @@ export class OpenWorkflows {
       () => [],
       (error: unknown) => [`this peer could not ask the head for the newest registry: ${reasonOf(error)}`],
     )
-    if (mesh.registry?.keyId !== undefined && cipher === undefined)
-      throw new BadInputError('this mesh is encrypted: list its workflows on a peer that has the key')
     const byOwner = Map.groupBy(mesh.registry?.shards.values() ?? [], ({ owner }) => owner)
     const owners = [...byOwner.keys()].filter((owner) => owner !== null)
     const answers = await Promise.all(
@@ -75,10 +69,10 @@ export class OpenWorkflows {
   }
 
   async #ask(owner: BootId, wanted: WorkflowsWanted): Promise<HostedWorkflows> {
-    const { mesh, cipher } = this.#parts
+    const { mesh } = this.#parts
     try {
       const answer = await mesh.ask(peerOfBoot(owner), WORKFLOWS, wanted, ANSWER_MS)
-      const hosted = hostedWorkflows(decode(cipher?.decrypt(WORKFLOW_LIST, answer) ?? answer))
+      const hosted = hostedWorkflows(decode(answer))
       const isLive = mesh.members().some(({ boot }) => boot === owner)
       return isLive ? hosted : { ...hosted, doubt: 'it has restarted, and its actors are being recovered' }
     } catch (error) {

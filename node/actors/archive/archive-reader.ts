@@ -8,23 +8,26 @@ import { isDate } from 'node:util/types'
 import { checkAddress, openObjects } from '../../../checkpoint/archive/address.ts'
 import { BackupFile, NoBackup } from '../../../checkpoint/archive/backup-file.ts'
 import { Catalog, type Cut, type Span } from '../../../checkpoint/archive/catalog.ts'
+import type { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import { type ObjectStore, StoreUnavailable } from '../../../checkpoint/archive/object-store.ts'
-import { BadObject, PartStore, type PartStoreOptions } from '../../../checkpoint/archive/parts.ts'
+import { BadObject, PartStore } from '../../../checkpoint/archive/parts.ts'
 import { pathOf, StoredLog } from '../../../checkpoint/archive/stored-log.ts'
 import { type Timeline, Timelines } from '../../../checkpoint/archive/timelines.ts'
 import { OtherFormat } from '../../../checkpoint/format.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
-import { keysInUse } from '../../../mesh/registry/keys.ts'
 import { stampAt, timeOf } from '../../../mesh/registry/stamps.ts'
 import type { ArchiveAddress, ArchiveGap, ArchiveReach } from '../../api/archive.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
+import { checkNames } from '../../api/option-names.ts'
 import { checkInstalled, S3_CLIENT } from '../../api/optional-packages.ts'
+import { keyIn } from './archive-key.ts'
 import { lengthOf, type Moment, MomentGone, momentAt, type Past } from './moment.ts'
 
 /** The range of a Date. */
 const MOST_TIME = 8.64e15
-const GIVE_KEY = 'Give that key, first or as a previous one (--encryption-key-file, or the option encryption)'
+/** The last two belong to the option `archive` of a node, which can be given as a source. */
+const SOURCE_OPTIONS = { url: true, key: true, credentials: true, retentionDays: true, restore: true }
 
 /** The archive or the backup file does not have what was asked for, or must not be trusted. */
 export class Unrestorable extends Error {
@@ -49,14 +52,14 @@ function adviceFor(error: unknown): string | undefined {
   if (error instanceof Unrestorable || error instanceof OtherFormat) return error.advice
   if (error instanceof NoBackup) return 'Use another backup'
   if (!(error instanceof BadObject || error instanceof MomentGone)) return undefined
-  if (error instanceof BadObject && error.neededKey) return GIVE_KEY
-  if (error instanceof BadObject && error.isPlain)
-    return 'If it should be encrypted, do not trust it. If not, leave the key out'
+  if (error instanceof BadObject && error.mismatch === 'needs') return 'Give that key (key, --key-file)'
+  if (error instanceof BadObject && error.mismatch === 'plain')
+    return 'If it should be encrypted, do not trust it. If not, restore it into a new directory, without a key'
   return '"mesh archive verify" names all such objects. Put them back, or use another time or backup'
 }
 
 /** Opens a backup file, a directory or a bucket. Rejects with an error for {@link userErrorOf}, or with BAD_INPUT. */
-export async function openSource(source: string | ArchiveAddress): Promise<ObjectStore> {
+async function openSource(source: string | ArchiveAddress): Promise<ObjectStore> {
   const address = typeof source === 'string' ? { url: source } : { ...source }
   const place = checkedAddress(address)
   if (!(await stat(place).catch(() => undefined))?.isFile()) return openObjects(address)
@@ -78,16 +81,22 @@ export function checkedAddress(address: ArchiveAddress): string {
   }
 }
 
-/** Has `read` use a backup file, a directory or a bucket, and gives its errors advice. `done` completes "can't be". */
+/**
+ * Has `read` use a backup file, a directory or a bucket, with the `key` of the source, and gives its errors advice. `done`
+ * completes "can't be".
+ */
 export async function readSource<Result>(
   source: string | ArchiveAddress,
   done: string,
-  read: (objects: ObjectStore) => Promise<Result>,
+  read: (objects: ObjectStore, key: Cipher | undefined) => Promise<Result>,
 ): Promise<Result> {
-  const address = checkedAddress(typeof source === 'string' ? { url: source } : { ...source })
+  const given = typeof source === 'string' ? { url: source } : { ...source }
+  const address = checkedAddress(given)
+  checkNames(given, SOURCE_OPTIONS, 'source')
+  const key = keyIn(given, 'source')
   try {
     const objects = await openSource(source)
-    return await read(objects).finally(() => objects.close())
+    return await read(objects, key).finally(() => objects.close())
   } catch (error) {
     throw userErrorOf(address, done, error)
   }
@@ -134,14 +143,14 @@ export class ArchiveReader {
   /** The timeline with that number, or else the one that has that time, or else the newest. */
   static async open(
     objects: ObjectStore,
-    options: PartStoreOptions,
+    key: Cipher | undefined,
     {
       at = Number.POSITIVE_INFINITY,
       timeline,
     }: { readonly at?: number | undefined; readonly timeline?: number | undefined } = {},
   ): Promise<ArchiveReader> {
-    if (objects instanceof BackupFile) return ArchiveReader.of(new PartStore(objects, '', options))
-    const timelines = new Timelines(objects, options)
+    if (objects instanceof BackupFile) return ArchiveReader.of(new PartStore(objects, '', key))
+    const timelines = new Timelines(objects, key)
     if (timeline !== undefined) {
       const all = await timelines
         .all()
@@ -153,7 +162,7 @@ export class ArchiveReader {
       throw new Unrestorable(`it has no timeline ${timeline}`, await choiceOf(timelines, all))
     }
     const all = await timelines.all().catch((error: unknown) => {
-      if (!(error instanceof BadObject)) throw error
+      if (!(error instanceof BadObject) || error.mismatch) throw error
       throw new Unrestorable(error.message, 'Put it back, or choose a timeline by its number (--timeline)')
     })
     if (all.length === 0) throw new Unrestorable(...NOTHING_THERE)
@@ -208,16 +217,7 @@ export class ArchiveReader {
     if (moment.stamp < from)
       throw new Unrestorable('it has no consistent cut at that time', 'Choose a later one')
     for (const journal of moment.registry.journals.values()) this.log(journal.key, lengthOf(journal))
-    const { keys } = this.catalog.store.options
-    const missing = keysInUse(moment.registry).find((id) => keys?.has(id) !== true)
-    if (missing === undefined) return moment
-    // Without a key, it would become an encrypted mesh that no key has vouched for.
-    if (keys === undefined)
-      throw new Unrestorable('it names an encryption key, but was not made with that key')
-    throw new Unrestorable(
-      `it also needs another encryption key (id ${missing})`,
-      'Give that key as a previous one',
-    )
+    return moment
   }
 
   /** Throws BadObject unless the archive has that many blocks of the log. */

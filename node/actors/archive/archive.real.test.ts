@@ -1,5 +1,6 @@
 // A mesh with a directory as its archive, as an app uses it.
 
+import { randomBytes } from 'node:crypto'
 import {
   cpSync,
   mkdirSync,
@@ -14,9 +15,11 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { zstdDecompressSync } from 'node:zlib'
 import { afterEach, expect, test, vi } from 'vitest'
+import type { ArchiveAddress } from '../../api/archive.ts'
 import { CLOSE } from '../../api/close.ts'
-import type { MeshNode, NodeOptions } from '../../api/node.ts'
+import type { MeshNode, NodeOptions, RestoreOptions } from '../../api/node.ts'
 import { Actor, createNode, restoreBackup, verifyArchive } from '../../index.ts'
 
 class Notes extends Actor<{ all: string[] }> {
@@ -29,6 +32,7 @@ class Notes extends Actor<{ all: string[] }> {
   }
 }
 
+const [key, otherKey] = ['7'.repeat(64), Buffer.alloc(32, 8).toString('base64')]
 const open: MeshNode[] = []
 const dirs: string[] = []
 afterEach(async () => {
@@ -57,7 +61,7 @@ const refused = (node: MeshNode, whose: string) =>
   vi.waitFor(() => expect(node.status().archive?.problem).toContain(whose), 20_000)
 
 /** An archive whose mesh has been closed. Resolves with a time between its two notes. */
-async function filled(archive: string, options: Partial<NodeOptions> = {}): Promise<number> {
+async function filled(archive: string | ArchiveAddress, options: Partial<NodeOptions> = {}): Promise<number> {
   const node = await start({ archive, ...options })
   await notes(node).add('good')
   await archived(node)
@@ -68,10 +72,10 @@ async function filled(archive: string, options: Partial<NodeOptions> = {}): Prom
   return between
 }
 
-async function restoredNotes(...[source, options]: [string, Parameters<typeof restoreBackup>[2]?]) {
+async function restoredNotes(...[source, options]: [string | ArchiveAddress, RestoreOptions?]) {
   const dataDir = tempDir()
   await restoreBackup(source, dataDir, options)
-  const node = await start({ dataDir, ...(options?.encryption && { encryption: options.encryption }) })
+  const node = await start({ dataDir })
   return notes(node).list()
 }
 
@@ -99,51 +103,161 @@ test('a test or a tool does not write into the archive that its environment name
   await expect(node.verifyArchive()).rejects.toThrow('needs its address')
 })
 
-test('with a key, the store sees no name, and nothing that was made without the key is taken', async () => {
-  const [archive, plain, encryption] = [tempDir(), tempDir(), { key: '7'.repeat(64) }]
-  await filled(archive, { encryption })
-  await filled(plain)
-  const isReadable = (where: string): boolean =>
-    objectsIn(where).some((name) => readFileSync(join(where, name)).includes('Notes'))
-  expect([isReadable(archive), isReadable(plain)]).toEqual([false, true])
-  expect(await restoredNotes(archive, { encryption })).toEqual(['good', 'bad'])
-  await expect(restoreBackup(archive, tempDir())).rejects.toThrow('needs its encryption key')
-  await expect(restoreBackup(plain, tempDir(), { encryption })).rejects.toThrow(
-    'not made with an encryption key',
-  )
+/** All that is readable without a key: the bytes, and whatever zstd makes of them from any place on. */
+function readableIn(file: string): Buffer {
+  const bytes = readFileSync(file)
+  const magic = Buffer.from('28b52ffd', 'hex')
+  const found = [bytes]
+  for (let at = bytes.indexOf(magic); at >= 0; at = bytes.indexOf(magic, at + 1))
+    try {
+      found.push(zstdDecompressSync(bytes.subarray(at)))
+    } catch {
+      // Ciphertext can have these four bytes by chance.
+    }
+  return Buffer.concat(found)
+}
+
+test('[key-covers-every-part]: no byte of an archive or a backup shows a type, a name, a state or an identity', async () => {
+  const [name, note, peer] = [0, 1, 2].map(() => randomBytes(12).toString('hex')) as [string, string, string]
+  const shownWith = async (keyed: { key?: string }) => {
+    const place = tempDir()
+    // Small journals, so that some end and get inventories.
+    const settings = { journalMaxBlocks: 5 }
+    const node = await start({ name: peer, settings, archive: { url: join(place, 'archive'), ...keyed } })
+    for (let n = 0; n < 20; n++) await node.actor(Notes, name).add(note)
+    await archived(node)
+    await node.backup(join(place, 'mesh'))
+    await node.backupPeer(join(place, 'peer'))
+    await node[CLOSE]()
+    const files = objectsIn(place)
+    for (const kind of ['timelines/', 'manifests/', '/pages-', '/inventory-'])
+      expect(files.join()).toContain(kind)
+    const identity = readFileSync(join(node.dataDir, 'identity.key'))
+    const texts = Object.entries({ type: 'Notes', name, note, peer, identity })
+    const shownIn = (prefix: string) => {
+      const own = files.filter((file) => file.startsWith(prefix))
+      const all = Buffer.concat([
+        Buffer.from(own.join()),
+        ...own.map((file) => readableIn(join(place, file))),
+      ])
+      return texts.flatMap(([what, text]) => (all.includes(text) ? what : []))
+    }
+    return ['archive', 'mesh', 'peer'].map(shownIn)
+  }
+  const content = ['type', 'name', 'note']
+  expect(await shownWith({})).toEqual([[...content, 'peer'], content, ['identity']])
+  expect(await shownWith({ key })).toEqual([[], [], []])
 })
 
-test('[parent-has-hash] [restore-never-guesses]: each object is named if it is missing, damaged or from another mesh', async () => {
-  const [archive, other, dataDir] = [tempDir(), tempDir(), tempDir()]
-  await Promise.all([filled(archive), filled(other)])
-  const names = objectsIn(archive)
-  const kindOf = (name: string): string => name.split('/').slice(0, 2).join()
-  const newest = names.findLast((name) => name.includes('manifests/'))
-  expect(await verifyArchive(archive)).toMatchObject({
-    problems: [],
-    timelines: [{ objects: names.length - 1 }],
-  })
-  for (const name of names) {
-    const [file, content] = [join(archive, name), readFileSync(join(archive, name))]
-    const foreign = objectsIn(other).findLast((each) => kindOf(each) === kindOf(name))!
-    // Only a running mesh knows that there was a later manifest.
-    const missing = name === newest ? [] : [undefined]
-    for (const spoiled of [
-      content.with(-1, content.at(-1)! ^ 1),
-      readFileSync(join(other, foreign)),
-      ...missing,
-    ]) {
-      if (spoiled) writeFileSync(file, spoiled)
-      else rmSync(file)
-      expect(JSON.stringify((await verifyArchive(archive)).problems)).toContain(
-        name.replace('1/manifests', 'manifests'),
-      )
-      await expect(restoreBackup(archive, dataDir)).rejects.toMatchObject({ code: 'BAD_INPUT' })
-      expect(readdirSync(dataDir)).toEqual([])
-    }
-    writeFileSync(file, content)
+test('[key-refuses-plain]: an archive and each kind of backup is read with its own key, or with none if it has none', async () => {
+  const sourcesWith = async (keyed: { key?: string }) => {
+    const [archive, mesh, peer] = [tempDir(), join(tempDir(), 'mesh'), join(tempDir(), 'peer')]
+    const node = await start({ archive: { url: archive, ...keyed } })
+    await notes(node).add('good')
+    await archived(node)
+    await node.backup(mesh)
+    await node.backupPeer(peer)
+    return { node, mesh, all: [archive, mesh, peer] }
   }
+  const [keyed, plain, dataDir] = [await sourcesWith({ key }), await sourcesWith({}), tempDir()]
+  for (const url of keyed.all) {
+    for (const source of [url, { url, key: otherKey }])
+      await expect(restoreBackup(source, dataDir)).rejects.toThrow(/needs its key.*Give that key/)
+    await restoreBackup({ url, key }, tempDir())
+  }
+  for (const url of plain.all)
+    await expect(restoreBackup({ url, key }, dataDir)).rejects.toThrow('was written without a key')
+  await expect(restoreBackup({ url: plain.mesh, keys: key } as never, dataDir)).rejects.toThrow('source.keys')
+  await expect(restoreBackup(plain.mesh, dataDir, { key } as never)).rejects.toThrow('options.key')
+  expect(readdirSync(dataDir)).toEqual([])
+
+  const restore = (node: MeshNode, source: string | ArchiveAddress) => node.restoreActors(Notes, { source })
+  await expect(restore(keyed.node, plain.mesh)).rejects.toThrow('was written without a key')
+  await expect(restore(plain.node, keyed.mesh)).rejects.toThrow('needs its key')
+  await restore(keyed.node, keyed.mesh)
+  await restore(plain.node, { url: keyed.mesh, key })
 })
+
+test('[one-key-per-address]: a mesh without the key, or with another one, begins no timeline, even after a take-over', async () => {
+  const url = tempDir()
+  await filled({ url, key })
+  const [before, dataDir] = [objectsIn(url), tempDir()]
+  await restoreBackup({ url, key }, dataDir, { takeOver: true })
+  for (const archive of [url, { url, key: otherKey }]) {
+    const node = await start({ dataDir, archive })
+    await refused(node, 'needs its key')
+    await node[CLOSE]()
+  }
+  expect(objectsIn(url)).toEqual(before)
+})
+
+test('[no-plain-copy-by-accident]: a host that lacks the key writes no backup, and nothing into an empty store', async () => {
+  const [url, empty, file] = [tempDir(), tempDir(), join(tempDir(), 'backup')]
+  const keyed = await start({ name: 'keyed', archive: { url, key } })
+  const invite = await keyed.invite({ uses: 2 })
+  const keyless = await start({ invite, keep: true, archive: empty })
+  await start({ invite, keep: true })
+  await notes(keyed).add('good')
+  await archived(keyless)
+  const why = 'keyed has a key for its archive'
+  await expect(keyless.backup(file)).rejects.toThrow(why)
+  await expect(keyless.backupPeer(file)).rejects.toThrow(why)
+  await keyless.backup(file, { key })
+  await expect(keyless.restoreActors(Notes, { source: file })).rejects.toThrow(why)
+  await vi.waitFor(() => expect(keyed.status().registryReplicas).toBe(3), 20_000)
+  await keyed[CLOSE]()
+  await refused(keyless, why)
+  expect(objectsIn(empty)).toEqual([])
+})
+
+test('the key changes with the address, and the former archive stays readable with the former key', async () => {
+  const [before, after, dataDir] = [{ url: tempDir(), key }, { url: tempDir(), key: otherKey }, tempDir()]
+  await filled(before, { dataDir })
+  const node = await start({ dataDir, archive: after })
+  await notes(node).add('new')
+  await archived(node)
+  expect(await restoredNotes(after)).toEqual(['good', 'bad', 'new'])
+  expect(await restoredNotes(before)).toEqual(['good', 'bad'])
+})
+
+test.for([
+  ['no key', {}],
+  ['a key', { key }],
+] as const)(
+  '[parent-has-hash] [restore-never-guesses]: each object is named if it is missing, damaged or from another mesh (%s)',
+  async ([, keyed]) => {
+    const [archive, other, dataDir] = [tempDir(), tempDir(), tempDir()]
+    const source = { url: archive, ...keyed }
+    await Promise.all([filled(source), filled({ url: other, ...keyed })])
+    const names = objectsIn(archive)
+    const kindOf = (name: string): string => name.split('/').slice(0, 2).join()
+    const newest = names.findLast((name) => name.includes('manifests/'))
+    expect(await verifyArchive(source)).toMatchObject({
+      problems: [],
+      timelines: [{ objects: names.length - 1 }],
+    })
+    for (const name of names) {
+      const [file, content] = [join(archive, name), readFileSync(join(archive, name))]
+      const foreign = objectsIn(other).findLast((each) => kindOf(each) === kindOf(name))!
+      // Only a running mesh knows that there was a later manifest.
+      const missing = name === newest ? [] : [undefined]
+      for (const spoiled of [
+        content.with(-1, content.at(-1)! ^ 1),
+        readFileSync(join(other, foreign)),
+        ...missing,
+      ]) {
+        if (spoiled) writeFileSync(file, spoiled)
+        else rmSync(file)
+        expect(JSON.stringify((await verifyArchive(source)).problems)).toContain(
+          name.replace('1/manifests', 'manifests'),
+        )
+        await expect(restoreBackup(source, dataDir)).rejects.toMatchObject({ code: 'BAD_INPUT' })
+        expect(readdirSync(dataDir)).toEqual([])
+      }
+      writeFileSync(file, content)
+    }
+  },
+)
 
 test('a running mesh misses its newest manifest, and uploads again what is damaged', async () => {
   const archive = tempDir()

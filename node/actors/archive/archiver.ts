@@ -3,6 +3,7 @@
 // how far it has got. Nothing that a call needs waits for any of this.
 
 import type { Catalog, Span } from '../../../checkpoint/archive/catalog.ts'
+import type { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import type { ObjectStore } from '../../../checkpoint/archive/object-store.ts'
 import { BadObject } from '../../../checkpoint/archive/parts.ts'
 import { idOf, Timelines } from '../../../checkpoint/archive/timelines.ts'
@@ -10,7 +11,6 @@ import { OtherFormat } from '../../../checkpoint/format.ts'
 import { anything, count, list, number, object, optional, text } from '../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { compareIds, type LogKey } from '../../../mesh/ids.ts'
-import { hasKey } from '../../../mesh/placement/candidates.ts'
 import { roleIn } from '../../../mesh/registry/access.ts'
 import { HOSTS, isAmong } from '../../../mesh/registry/roles.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
@@ -22,6 +22,7 @@ import { checkHost } from '../../driver/rights.ts'
 import { Signal, sleep } from '../../ports/timing.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import type { ArchivedJournals } from '../storage/read/journal-copies.ts'
+import { checkNobodyHasKey } from './archive-key.ts'
 import { ArchiveReader, reachOf, userErrorOf } from './archive-reader.ts'
 import { ForeignArchive, Overtaken, TimelineWriter } from './timeline-writer.ts'
 import { verifyObjects } from './verification.ts'
@@ -61,6 +62,7 @@ const ARCHIVE_NOW = requestType(
 
 export interface ArchiveInit {
   readonly objects: ObjectStore
+  readonly key?: Cipher | undefined
   readonly retentionMs: number
 }
 
@@ -70,12 +72,17 @@ const isLive = ({ boots }: RegistryState, { boot }: PeerEntry): boolean => boots
 export const hostsAndKeepers = (registry: RegistryState): readonly PeerEntry[] =>
   [...registry.peers.values()].filter((each) => (each.canHost || each.canKeep) && isLive(registry, each))
 
-/** A peer that leaves goes on only if no other one can. */
+/** A peer that leaves goes on only if no other one can. One without a key comes last, because it would refuse. */
 export const archiverOf = (registry: RegistryState): PeerEntry | undefined =>
   hostsAndKeepers(registry)
     .filter((each) => each.canArchive)
-    .filter((each) => hasKey(each, registry.keyId) && isAmong(roleIn(registry, each.peer), HOSTS))
-    .sort((a, b) => Number(a.leaving) - Number(b.leaving) || compareIds(a.peer, b.peer))[0]
+    .filter((each) => isAmong(roleIn(registry, each.peer), HOSTS))
+    .sort(
+      (a, b) =>
+        Number(!a.hasArchiveKey) - Number(!b.hasArchiveKey) ||
+        Number(a.leaving) - Number(b.leaving) ||
+        compareIds(a.peer, b.peer),
+    )[0]
 
 export class Archiver {
   /** Undefined until an archiver has reported. It stays when there is none any more. */
@@ -125,6 +132,13 @@ export class Archiver {
   /** That of this peer's option, without credentials. */
   get address(): string | undefined {
     return this.#archive?.objects.address
+  }
+
+  /** That of this peer's archive, which is also the default for backups. Throws BadInputError [no-plain-copy-by-accident]. */
+  key(): Cipher | undefined {
+    const key = this.#archive?.key
+    if (key === undefined) checkNobodyHasKey(this.#parts.mesh.registry)
+    return key
   }
 
   registryChanged(): void {
@@ -179,7 +193,7 @@ export class Archiver {
   async verify(onProgress?: (progress: Progress) => void): Promise<ArchiveVerified> {
     const { objects } = this.#required('verifying the archive')
     const { timeline, manifest } = this.status ?? {}
-    const { spoiled, ...verified } = await verifyObjects(objects, this.#options, {
+    const { spoiled, ...verified } = await verifyObjects(objects, this.key(), {
       onProgress,
       timeline,
       manifest,
@@ -227,12 +241,8 @@ export class Archiver {
     throw new BadInputError(`${what} needs its address. Use a peer that has the option archive (--archive)`)
   }
 
-  get #options() {
-    return { keys: this.#parts.cipher }
-  }
-
   get #timelines(): Timelines {
-    return new Timelines(this.#archive!.objects, this.#options)
+    return new Timelines(this.#archive!.objects, this.key())
   }
 
   get #isArchiver(): boolean {
@@ -349,6 +359,8 @@ function problemOf(error: unknown): string {
   if (error instanceof OtherFormat)
     return `${error.message}, so this mesh writes nothing there. ${error.advice}`
   if (!(error instanceof BadObject)) return reasonOf(error)
-  const advice = error.neededKey ? 'Give the peers that key as a previous one' : 'Put it back'
+  const advice = error.mismatch
+    ? 'An address has one key or none: give the peers the one that it was begun with'
+    : 'Put it back'
   return `${error.message}. ${advice}, or give the mesh another address`
 }

@@ -2,9 +2,10 @@
 
 import { BackupFile } from '../../../checkpoint/archive/backup-file.ts'
 import { Catalog } from '../../../checkpoint/archive/catalog.ts'
+import type { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import { inParallel } from '../../../checkpoint/archive/in-parallel.ts'
 import type { ObjectStore } from '../../../checkpoint/archive/object-store.ts'
-import { BadObject, type Part, PartStore, type PartStoreOptions } from '../../../checkpoint/archive/parts.ts'
+import { BadObject, type Part, PartStore } from '../../../checkpoint/archive/parts.ts'
 import { type Timeline, Timelines } from '../../../checkpoint/archive/timelines.ts'
 import { anything } from '../../../checkpoint/shapes.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
@@ -25,17 +26,21 @@ export interface VerifyOptions {
 /** `spoiled`: the logs with the problems. Rejects with an error for `userErrorOf`, if it cannot even begin. */
 export async function verifyObjects(
   objects: ObjectStore,
-  options: PartStoreOptions,
+  key: Cipher | undefined,
   wanted: VerifyOptions = {},
 ): Promise<ArchiveVerified & { readonly spoiled: readonly LogKey[] }> {
   const verification = new Verification(wanted)
-  const timelines = new Timelines(objects, options)
-  const all = objects instanceof BackupFile ? [undefined] : await verification.noting(timelines.all())
+  const timelines = new Timelines(objects, key)
+  const unlessKeyIsNeeded = (error: unknown) =>
+    error instanceof BadObject && error.mismatch === 'needs'
+      ? Promise.reject(error)
+      : verification.noting(Promise.reject(error))
+  const all = objects instanceof BackupFile ? [undefined] : await timelines.all().catch(unlessKeyIsNeeded)
   if (all?.length === 0) throw new Unrestorable(...NOTHING_THERE)
   const verified: VerifiedTimeline[] = []
   for (const each of all ?? [])
     verified.push(
-      await verification.timeline(each ? timelines.storeOf(each) : new PartStore(objects, '', options), each),
+      await verification.timeline(each ? timelines.storeOf(each) : new PartStore(objects, '', key), each),
     )
   return {
     address: objects.address,
@@ -58,6 +63,8 @@ class Verification {
   async timeline(store: PartStore, timeline: Timeline | undefined): Promise<VerifiedTimeline> {
     const catalog = await Catalog.read(store)
     const { summary } = catalog
+    // An archive has shown by its markers that the key is right.
+    if (timeline === undefined && catalog.problems[0]?.mismatch === 'needs') throw catalog.problems[0]
     const known = timeline?.number === this.#options.timeline ? this.#options.manifest : 0
     const manifests = await catalog.verifyManifests(Math.max(known ?? 0, timeline ? 0 : 1))
     for (const { object, why } of [...catalog.problems, ...manifests.problems]) this.problems.set(object, why)

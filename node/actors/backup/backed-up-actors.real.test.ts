@@ -6,6 +6,8 @@ import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode } from '../../index.ts'
 import { actorsIn } from './backed-up-actors.ts'
 
+const key = '7'.repeat(64)
+
 class Notes extends Actor {
   override state = { all: [] as string[] }
   add(text: string): void {
@@ -33,20 +35,22 @@ test('each actor comes once with its newest state, however many partitions there
     // The next round makes it anew.
     await node.deleteActor(Notes, `${round + 1}`)
     model.delete(`Notes/${round + 1}`)
-    if (round === 2) await node.backup(file)
+    if (round === 2) await node.backup(file, { key })
     await node[CLOSE]()
   }
 
   for (const partitionBytes of [2 ** 30, 2 ** 19, 2 ** 12]) {
     const found: [string, unknown][] = []
-    for await (const [actor, stored] of actorsIn(file, {
-      partitionBytes,
-      isWanted: (type) => type === 'Notes',
-      makeRef: () => undefined,
-      cipher: undefined,
-      pause: async () => {},
-      spend: () => {},
-    }))
+    for await (const [actor, stored] of actorsIn(
+      { url: file, key },
+      {
+        partitionBytes,
+        isWanted: (type) => type === 'Notes',
+        makeRef: () => undefined,
+        pause: async () => {},
+        spend: () => {},
+      },
+    ))
       found.push([actor, stored instanceof Error ? stored : (stored.state as Notes['state']).all])
     expect(found).toHaveLength(model.size)
     expect(new Map(found)).toEqual(model)

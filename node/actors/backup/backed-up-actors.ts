@@ -2,25 +2,25 @@
 //
 // A backup has the journals as they were written, so the records of one actor are scattered over the whole file. To replay
 // all actors of gigabytes, they are first sorted into partitions by a hash of their names, as a database does for a hash
-// join. The partitions wait in a temporary file, still encrypted, and only one at a time is in memory.
+// join. The partitions wait in a temporary file, encrypted if the backup is, and only one at a time is in memory.
 
 import { randomBytes } from 'node:crypto'
 import { type FileHandle, open, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { crc32 } from 'node:zlib'
+import type { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import type { ObjectStore } from '../../../checkpoint/archive/object-store.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { headerOf } from '../../../checkpoint/records/journal-inventory.ts'
-import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { blockOf, isTombstone, readHeader } from '../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { type Replayed, replaying } from '../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../checkpoint/records/slices.ts'
 import { type ActorKey, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
+import type { ArchiveAddress } from '../../api/archive.ts'
 import { ArchiveReader, readSource, Unrestorable } from '../archive/archive-reader.ts'
 import { lengthOf } from '../archive/moment.ts'
-import { cipherFor } from '../messages/encryption.ts'
 import { brokenChain, newestFirst } from '../storage/read/restore.ts'
 import { type ActorEntry, entryIn } from '../type/actor-entry.ts'
 import { isPeerBackup } from './peer-backup.ts'
@@ -29,6 +29,8 @@ import { isPeerBackup } from './peer-backup.ts'
 const PARTITION_BYTES = 16 * 1024 * 1024
 /** What each partition collects before it is written: 4 MiB for each GiB of the backup. */
 const CHUNK_BYTES = 64 * 1024
+/** No part of an archive has this label. */
+const CHUNK_LABEL = 'partition'
 
 export interface PlacedBlock {
   readonly log: LogKey
@@ -38,21 +40,20 @@ export interface PlacedBlock {
 
 export interface Replayer {
   readonly makeRef: MakeRef
-  readonly cipher: Keyring | undefined
   readonly pause: () => Promise<void>
 }
 
 export type PastActor = Replayed & { readonly entry: ActorEntry }
 
 /** Opens a backup, or the timeline of an archive that has that time. Rejects like ArchiveReader. */
-export async function readerOf(objects: ObjectStore, keys: Keyring | undefined, at?: number) {
+export async function readerOf(objects: ObjectStore, key: Cipher | undefined, at?: number) {
   if (await isPeerBackup(objects)) throw new Unrestorable('it is the backup of one peer and has no actors')
-  return ArchiveReader.open(objects, { keys }, { at })
+  return ArchiveReader.open(objects, key, { at })
 }
 
 /** The newest moment of a backup. Rejects like ArchiveReader. */
-export async function momentIn(objects: ObjectStore, keys: Keyring | undefined) {
-  const reader = await readerOf(objects, keys)
+export async function momentIn(objects: ObjectStore, key: Cipher | undefined) {
+  const reader = await readerOf(objects, key)
   return { reader, moment: await reader.moment() }
 }
 
@@ -70,7 +71,7 @@ export async function lastIn(
   blocks: readonly PlacedBlock[],
   actor: ActorKey,
   shard: ShardEntry,
-  { makeRef, cipher, pause }: Replayer,
+  { makeRef, pause }: Replayer,
 ): Promise<PastActor | undefined> {
   const byLog = Map.groupBy(blocks, ({ log }) => log)
   const segments = newestFirst(shard.segments.filter(({ journal }) => byLog.has(journal))).map(
@@ -89,7 +90,7 @@ export async function lastIn(
       .slice(n)
       .reverse()
       .flatMap((each) => each.own)
-    const restored = await inSlices(replaying(last, oldestFirst, makeRef, cipherFor(entry, cipher)), pause)
+    const restored = await inSlices(replaying(last, oldestFirst, makeRef), pause)
     if (restored !== undefined) return { ...restored, entry }
     if (!shard.losses) throw brokenChain(actor, last.sequence) // [broken-chain-needs-loss]
   }
@@ -108,18 +109,19 @@ export interface ActorsWanted extends Replayer {
 
 /** Each actor once, in no particular order, with its state or the reason why that cannot be read. */
 export async function* actorsIn(
-  file: string,
+  backup: ArchiveAddress,
   wanted: ActorsWanted,
 ): AsyncGenerator<readonly [ActorKey, Replayed | Error]> {
-  const { isWanted, onHead = () => {}, spend, directory = dirname(file) } = wanted
-  const { registry, partitions } = await readSource(file, 'checked', async (objects) => {
-    const { reader, moment } = await momentIn(objects, wanted.cipher)
+  const { isWanted, onHead = () => {}, spend, directory = dirname(backup.url) } = wanted
+  const { registry, partitions } = await readSource(backup, 'checked', async (objects, key) => {
+    const { reader, moment } = await momentIn(objects, key)
     onHead(moment.registry, moment.at)
     const journals = [...moment.registry.journals.values()]
     const size = journals.reduce((sum, { key }) => sum + reader.log(key).entry.plainBytes, 0)
     const partitions = await Partitions.open(
       directory,
       Math.ceil(size / (wanted.partitionBytes ?? PARTITION_BYTES)),
+      key,
     )
     try {
       for (const journal of journals) {
@@ -167,18 +169,20 @@ interface Partition {
 /** Lists of blocks that keep their order, in one file. */
 class Partitions {
   readonly #file: FileHandle
+  readonly #key: Cipher | undefined
   readonly #all: readonly Partition[]
   #size = 0
 
   /** The file loses its name at once, so that nothing is left of it however the process ends. */
-  static async open(directory: string, count: number): Promise<Partitions> {
+  static async open(directory: string, count: number, key: Cipher | undefined): Promise<Partitions> {
     const path = join(directory, `partitions-${randomBytes(4).toString('hex')}`)
     const file = await open(path, 'wx+', 0o600)
     await rm(path)
-    return new Partitions(file, count)
+    return new Partitions(file, count, key)
   }
 
-  private constructor(file: FileHandle, count: number) {
+  private constructor(file: FileHandle, count: number, key: Cipher | undefined) {
+    this.#key = key
     this.#file = file
     this.#all = Array.from({ length: count }, () => ({ written: [], waiting: [], bytes: 0 }))
   }
@@ -192,7 +196,8 @@ class Partitions {
     partition.waiting.push(placed)
     partition.bytes += placed.block.length
     if (partition.bytes < CHUNK_BYTES) return
-    const chunk = encode(partition.waiting)
+    const plain = encode(partition.waiting)
+    const chunk = this.#key?.encrypt(CHUNK_LABEL, plain) ?? plain
     await this.#file.writeFile(chunk)
     partition.written.push([this.#size, chunk.length])
     this.#size += chunk.length
@@ -204,7 +209,8 @@ class Partitions {
     const { written, waiting } = this.#all[n]!
     for (const [position, length] of written) {
       const { buffer, bytesRead } = await this.#file.read(Buffer.alloc(length), 0, length, position)
-      yield* decode(buffer.subarray(0, bytesRead)) as PlacedBlock[]
+      const chunk = buffer.subarray(0, bytesRead)
+      yield* decode(this.#key?.decrypt(CHUNK_LABEL, chunk) ?? chunk) as PlacedBlock[]
     }
     yield* waiting.splice(0)
   }

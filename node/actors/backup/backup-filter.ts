@@ -6,7 +6,6 @@
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
-import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import {
   type BlockEntry,
   encodeBlock,
@@ -55,7 +54,6 @@ export function countActors(
 
 export class BackupFilter {
   readonly #table: RegistryTable
-  readonly #keys: Keyring | undefined
   readonly #wall: number
   readonly #incarnations = new Map<ActorKey, number>()
   /** By actor, the snapshot before which nothing is kept: a tombstone, or the newest one of the dead letters. */
@@ -64,9 +62,8 @@ export class BackupFilter {
   readonly #begun = new Map<ActorKey, readonly RecordPart[]>()
 
   /** `table`: no shard has an owner, so its segments have all its records. Its counts are completed in place. */
-  constructor(table: RegistryTable, keys: Keyring | undefined, wall: number) {
+  constructor(table: RegistryTable, wall: number) {
     this.#table = table
-    this.#keys = keys
     this.#wall = wall
   }
 
@@ -108,7 +105,7 @@ export class BackupFilter {
     if (parts.length < part.parts) return []
     this.#begun.delete(actor)
 
-    const read = tryRead(() => replay(part, [encodeBlock(parts)], undefined, this.#keys), parts)
+    const read = tryRead(() => replay(part, [encodeBlock(parts)]), parts)
     if (read === undefined) return parts // One unreadable record must not prevent all backups.
     const { calls, keys } = read
     calls.forget(isBoot) // No boot outlives a restore.
@@ -126,11 +123,7 @@ export class BackupFilter {
       unrecorded: undefined,
       version: 0,
     })
-    // The mesh may have taken another key since the cut.
-    const key = this.#keys?.ciphers.find(({ keyId }) => keyId === this.#table.keyId)
-    return [
-      { ...head, tags, part: 0, parts: 1, bytes: key?.encrypt({ what: 'record', ...head }, text) ?? text },
-    ]
+    return [{ ...head, tags, part: 0, parts: 1, bytes: text }]
   }
 }
 

@@ -14,18 +14,12 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
-import { Keyring } from '../../../checkpoint/records/keyring.ts'
-import type { RegistryTable } from '../../../mesh/registry/state.ts'
 import { CLOSE } from '../../api/close.ts'
 import type { MeshNode, NodeOptions } from '../../api/node.ts'
 import { Actor, createNode, restoreBackup, type Workflow } from '../../index.ts'
-import { ciphersOf } from '../../net/trust/encryption-key.ts'
-import { contentOf, rewriteBackup } from './test-support/rewrite.ts'
+import { contentOf } from './test-support/rewrite.ts'
 
 const OPENING = 1000
-
-const keysOf = (encryption: NodeOptions['encryption']): Keyring | undefined =>
-  encryption && new Keyring(ciphersOf(encryption), () => undefined)
 
 /** Accounts that send each other money, by calls, transactions and sends. */
 class Account extends Actor<{ balance: number; moves: string[] }> {
@@ -164,64 +158,6 @@ test('one actor gets its state from the backup, whatever happened to it since', 
   await node.restoreActor(file, 'Account', 'b')
   expect(await b.look()).toMatchObject({ balance: OPENING + 100 })
   await expect(node.restoreActor(file, 'Account', 'c')).rejects.toMatchObject({ code: 'BAD_INPUT' })
-})
-
-test('encrypted data stays encrypted, and needs its key after the restore', async () => {
-  const encryption = { key: '7'.repeat(64) }
-  const node = await start({ encryption })
-  await node.actor(Account, 'a').pay('a-word-that-nobody-else-uses', 'b', 1)
-  const file = join(tempDir(), 'mesh.backup')
-  await node.backup(file)
-  expect((await contentOf(file, keysOf(encryption))).includes('a-word-that-nobody-else-uses')).toBe(false)
-  expect(readFileSync(file).includes(readFileSync(join(node.dataDir, 'mesh.secret')).subarray(0, 43))).toBe(
-    false,
-  )
-  const dataDir = tempDir()
-  await expect(restoreBackup(file, dataDir)).rejects.toThrow('needs its encryption key')
-  await restoreBackup(file, dataDir, { encryption })
-  const again = await start({ dataDir, encryption })
-  expect(await again.actor(Account, 'a').look()).toMatchObject({ balance: OPENING - 1 })
-})
-
-test('a plain backup does not pass for an encrypted one', async () => {
-  const encryption = { key: '7'.repeat(64) }
-  const [real, other] = [await start({ encryption }), await start()]
-  await other.actor(Account, 'a').receive('forged', 1)
-  const [plain, named] = [join(tempDir(), 'plain'), join(tempDir(), 'named')]
-  await other.backup(plain)
-  const nameKey = (table: RegistryTable): void => {
-    table.keyId = real.status().encryption!.keyId
-  }
-  await rewriteBackup(plain, named, nameKey)
-  const dataDir = tempDir()
-  for (const file of [plain, named]) {
-    await expect(restoreBackup(file, dataDir, { encryption })).rejects.toThrow(
-      'not made with an encryption key',
-    )
-    await expect(real.restoreActor(file, 'Account', 'a')).rejects.toThrow('not made with an encryption key')
-  }
-  await expect(restoreBackup(named, dataDir)).rejects.toThrow('not made with that key')
-  expect(readdirSync(dataDir)).toEqual([])
-
-  // Even if a plain actor gets into the registry of an encrypted mesh, its records are not believed.
-  await rewriteBackup(plain, named, nameKey, keysOf(encryption))
-  await restoreBackup(named, dataDir, { encryption })
-  const restored = await start({ dataDir, encryption })
-  await expect(restored.actor(Account, 'a').with({ timeoutMs: 8000 }).look()).rejects.toThrow(
-    'is not encrypted as it should be',
-  )
-})
-
-test('a peer without the key neither makes nor restores a backup of an encrypted mesh', async () => {
-  const encryption = { key: '7'.repeat(64) }
-  const real = await start({ encryption })
-  const keyless = await start({ invite: await real.invite() })
-  const file = join(tempDir(), 'backup')
-  await expect(keyless.backup(file)).rejects.toThrow('on a peer that has the key')
-  await expect(keyless.restoreActor(file, 'Account', 'a')).rejects.toThrow('on a peer that has the key')
-  await real.backupPeer(file)
-  await expect(restoreBackup(file, tempDir())).rejects.toThrow('needs its encryption key')
-  expect(await restoreBackup(file, tempDir(), { encryption })).toMatchObject({ peerId: real.peerId })
 })
 
 test('a damaged or cut off backup, and a directory that is not empty, are refused and stay as they are', async () => {
@@ -409,9 +345,8 @@ test('an actor that was restored after its deletion rings without a call', async
   await vi.waitFor(() => expect(rung).toBe(true), 20_000)
 })
 
-test('a restored mesh has the dead letters, and its warning does not tell an encrypted cause', async () => {
-  const encryption = { key: new Uint8Array(32).fill(7) }
-  const node = await start({ encryption })
+test('a restored mesh has the dead letters, and warns of them', async () => {
+  const node = await start()
   await node.actor(Account, 'closed').look()
   await node.deleteActor('Account', 'closed', { keepName: true })
   await node.actor(Account, 'ada').send('rent', 'closed', 5)
@@ -419,10 +354,10 @@ test('a restored mesh has the dead letters, and its warning does not tell an enc
   const file = join(tempDir(), 'backup')
   await node.backup(file)
   const dataDir = tempDir()
-  await restoreBackup(file, dataDir, { encryption })
-  const restored = await start({ dataDir, encryption })
+  await restoreBackup(file, dataDir)
+  const restored = await start({ dataDir })
   expect(await restored.deadLetters()).toMatchObject([{ args: ['rent', 5], code: 'ACTOR_DIED' }])
-  const warning = '1 dead letter: a send to Account/closed failed for good in receive. '
+  const warning = '1 dead letter: a send to Account/closed failed for good in receive ('
   await vi.waitFor(() => expect(restored.status().warnings.join()).toContain(warning), 20_000)
 })
 
@@ -516,52 +451,47 @@ class Profile extends Actor<{ text: string }> {
   }
 }
 
-test.each([false, true])(
-  '[backup-omits-deleted], and so do all files after an erasure (encrypted: %s)',
-  async (isEncrypted) => {
-    const options = { actors: { Profile }, ...(isEncrypted && { encryption: { key: randomBytes(32) } }) }
-    const node = await start(options)
-    const secret = randomBytes(20).toString('hex')
-    const hasSecret = (file: string): boolean =>
-      lstatSync(file, { throwIfNoEntry: false })?.isFile() === true && readFileSync(file).includes(secret)
-    const files = () =>
-      readdirSync(node.dataDir, { recursive: true }).filter((name) =>
-        hasSecret(join(node.dataDir, `${name}`)),
-      )
-    const keyed = (on: MeshNode) => on.actor(Profile, 'keyed').with({ idempotencyKey: 'once' }).set(secret)
-    await keyed(node)
-    for (const name of ['large', 'again', 'stopped'])
-      await node.actor(Profile, name).set(secret + randomBytes(8000).toString('hex'))
-    await node.actor(Profile, 'large').send.refuse(secret)
-    await node.actor(Profile, 'other').send.refuse('stays')
-    await vi.waitFor(async () => expect(await node.deadLetters()).toHaveLength(2), 10_000)
-    await node.actor(Profile, 'again').tell(secret)
-    await vi.waitFor(async () => expect(await node.deadLetters()).toHaveLength(4), 20_000)
-    await node.erase() // puts the blocks into tables and blob files
-    for (const name of ['keyed', 'again', 'stopped', 'large'])
-      await node.deleteActor(Profile, name, { keepName: name === 'stopped' })
-    await node.actor(Profile, 'again').set('new')
-    const [file, dataDir] = [join(tempDir(), 'backup'), tempDir()]
-    expect(await node.backup(file)).toMatchObject({ actors: 1 })
-    const content = await contentOf(file, keysOf(options.encryption))
-    expect([secret, 'Profile/large', 'Profile/again'].map((each) => content.includes(each))).toEqual([
-      false,
-      false,
-      true,
-    ])
-    expect(files().length > 0).toBe(!isEncrypted)
-    expect(await node.erase()).toMatchObject({ done: true })
-    expect(files()).toEqual([])
+test('[backup-omits-deleted], and so do all files after an erasure', async () => {
+  const options = { actors: { Profile } }
+  const node = await start(options)
+  const secret = randomBytes(20).toString('hex')
+  const hasSecret = (file: string): boolean =>
+    lstatSync(file, { throwIfNoEntry: false })?.isFile() === true && readFileSync(file).includes(secret)
+  const files = () =>
+    readdirSync(node.dataDir, { recursive: true }).filter((name) => hasSecret(join(node.dataDir, `${name}`)))
+  const keyed = (on: MeshNode) => on.actor(Profile, 'keyed').with({ idempotencyKey: 'once' }).set(secret)
+  await keyed(node)
+  for (const name of ['large', 'again', 'stopped'])
+    await node.actor(Profile, name).set(secret + randomBytes(8000).toString('hex'))
+  await node.actor(Profile, 'large').send.refuse(secret)
+  await node.actor(Profile, 'other').send.refuse('stays')
+  await vi.waitFor(async () => expect(await node.deadLetters()).toHaveLength(2), 10_000)
+  await node.actor(Profile, 'again').tell(secret)
+  await vi.waitFor(async () => expect(await node.deadLetters()).toHaveLength(4), 20_000)
+  await node.erase() // puts the blocks into tables and blob files
+  for (const name of ['keyed', 'again', 'stopped', 'large'])
+    await node.deleteActor(Profile, name, { keepName: name === 'stopped' })
+  await node.actor(Profile, 'again').set('new')
+  const [file, dataDir] = [join(tempDir(), 'backup'), tempDir()]
+  expect(await node.backup(file)).toMatchObject({ actors: 1 })
+  const content = await contentOf(file)
+  expect([secret, 'Profile/large', 'Profile/again'].map((each) => content.includes(each))).toEqual([
+    false,
+    false,
+    true,
+  ])
+  expect(files().length > 0).toBe(true)
+  expect(await node.erase()).toMatchObject({ done: true })
+  expect(files()).toEqual([])
 
-    await restoreBackup(file, dataDir, options)
-    const restored = await start({ ...options, dataDir })
-    await expect(keyed(restored)).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
-    await expect(restored.actor(Profile, 'stopped').set('')).rejects.toMatchObject({ code: 'ACTOR_DIED' })
-    expect(await restored.hasActor(Profile, 'large')).toBe(false)
-    expect((await restored.actorState(Profile, 'again')).state).toEqual({ text: 'new' })
-    expect(await restored.deadLetters()).toMatchObject([{ args: ['stays'] }, { code: 'ERASED' }])
-  },
-)
+  await restoreBackup(file, dataDir)
+  const restored = await start({ ...options, dataDir })
+  await expect(keyed(restored)).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
+  await expect(restored.actor(Profile, 'stopped').set('')).rejects.toMatchObject({ code: 'ACTOR_DIED' })
+  expect(await restored.hasActor(Profile, 'large')).toBe(false)
+  expect((await restored.actorState(Profile, 'again')).state).toEqual({ text: 'new' })
+  expect(await restored.deadLetters()).toMatchObject([{ args: ['stays'] }, { code: 'ERASED' }])
+})
 
 test('a state whose records span several journals is restored, alone and with its mesh', async () => {
   const options = { settings: { journalMaxBytes: 32 * 1024 } }

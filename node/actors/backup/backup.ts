@@ -3,18 +3,20 @@
 
 import { BackupFile } from '../../../checkpoint/archive/backup-file.ts'
 import { type ArchivedLog, Catalog } from '../../../checkpoint/archive/catalog.ts'
+import type { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import { PartStore } from '../../../checkpoint/archive/parts.ts'
 import { emptyLog, LogUpload } from '../../../checkpoint/archive/stored-log.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
-import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { snapshotBlocks } from '../../../mesh/registry/blocks.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { JournalEntry } from '../../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
-import type { BackupOutcome } from '../../api/node.ts'
+import type { BackupOptions, BackupOutcome } from '../../api/node.ts'
+import { checkNames } from '../../api/option-names.ts'
 import type { RestoreActorsOptions, RestoredActors } from '../../api/restoring.ts'
 import { checkHost } from '../../driver/rights.ts'
+import { keyIn } from '../archive/archive-key.ts'
 import { lengthOf, type Moment } from '../archive/moment.ts'
 import { type Blocks, blocksOf } from '../archive/terms.ts'
 import { isCounted } from '../type/reserved.ts'
@@ -35,14 +37,16 @@ export class Backups {
     serveJournalLeases(init)
   }
 
-  /** They encrypt and authenticate what this peer writes. */
-  get keys(): Keyring | undefined {
-    return this.#init.cipher
+  /** The key for a backup with these options. Throws BadInputError. */
+  keyFor(options: BackupOptions): Cipher | undefined {
+    checkNames(options, { key: true }, 'options')
+    return keyIn(options, 'options') ?? this.#init.archiveKey()
   }
 
-  async write(file: string): Promise<BackupOutcome> {
+  async write(file: string, options: BackupOptions = {}): Promise<BackupOutcome> {
     checkHost(this.#init.mesh, 'a backup')
-    return this.withMoment((moment, lease) => this.#write(file, moment, lease))
+    const key = this.keyFor(options)
+    return this.withMoment((moment, lease) => this.#write(file, key, moment, lease))
   }
 
   /** Has `use` read the present moment. No journal is retired meanwhile, as long as `use` renews the lease. */
@@ -59,13 +63,14 @@ export class Backups {
     }
   }
 
-  async #write(file: string, moment: Moment, lease: JournalLease): Promise<BackupOutcome> {
+  async #write(
+    file: string,
+    key: Cipher | undefined,
+    moment: Moment,
+    lease: JournalLease,
+  ): Promise<BackupOutcome> {
     const { at, registry: table } = moment
-    if (table.keyId !== undefined && this.keys === undefined)
-      throw new BadInputError(
-        'this mesh is encrypted, and its key protects a backup from changes. Make the backup on a peer that has the key',
-      )
-    const bytes = await this.#copy(file, moment, lease).catch((cause: unknown) => {
+    const bytes = await this.#copy(file, key, moment, lease).catch((cause: unknown) => {
       const failed = `writing the backup to ${file} failed: ${reasonOf(cause)}`
       if (cause instanceof MeshUnavailableError)
         throw new MeshUnavailableError(`${failed}. Try again`, { cause })
@@ -79,8 +84,8 @@ export class Backups {
     }
   }
 
-  async #copy(file: string, moment: Moment, lease: JournalLease): Promise<number> {
-    const filter = new BackupFilter(moment.registry, this.keys, moment.at)
+  async #copy(file: string, key: Cipher | undefined, moment: Moment, lease: JournalLease): Promise<number> {
+    const filter = new BackupFilter(moment.registry, moment.at)
     for (const journal of moment.registry.journals.values()) {
       let blockNumber = 0
       for await (const blocks of this.#scan(journal, lease))
@@ -90,7 +95,7 @@ export class Backups {
     async function* filtered(journal: JournalEntry): Blocks {
       for await (const blocks of scan(journal)) yield blocks.map((block) => filter.filter(block))
     }
-    return writeMoment(file, moment, filtered, this.keys)
+    return writeMoment(file, moment, filtered, key)
   }
 
   restoreActors(type: string, options: RestoreActorsOptions = {}): Promise<RestoredActors> {
@@ -130,10 +135,10 @@ export function writeMoment(
   file: string,
   { stamp, registry: table }: Moment,
   blocksIn: (journal: JournalEntry) => Blocks,
-  keys: Keyring | undefined,
+  key: Cipher | undefined,
 ): Promise<number> {
   return BackupFile.write(file, async (objects) => {
-    const store = new PartStore(objects, '', { keys })
+    const store = new PartStore(objects, '', key)
     const logs: ArchivedLog[] = []
     for (const journal of table.journals.values()) {
       const upload = new LogUpload(store, emptyLog(journal.key), true)

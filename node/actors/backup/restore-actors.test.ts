@@ -1,8 +1,7 @@
-// What a test mesh cannot show: keys, plans that do not fit into memory, and sends that do not arrive.
+// What a test mesh cannot show: plans that do not fit into memory, and sends that do not arrive.
 
 import { expect, test } from 'vitest'
-import { Cipher } from '../../../checkpoint/records/cipher.ts'
-import { type NodeInit, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 
 class Note extends Actor<{ text: string }> {
@@ -23,9 +22,9 @@ class Note extends Actor<{ text: string }> {
   }
 }
 
-async function stage(peers: string, init: NodeInit = {}) {
+async function stage(peers: string) {
   const mesh = runtimeMesh()
-  for (const name of peers) await mesh.add(name, [Note], init)
+  for (const name of peers) await mesh.add(name, [Note])
   const { runtime, clock } = mesh.node('a')
   return {
     mesh,
@@ -39,15 +38,6 @@ async function stage(peers: string, init: NodeInit = {}) {
     },
   }
 }
-
-test('encrypted actors go back', async () => {
-  const { mesh, note, mark } = await stage('abc', { ciphers: [new Cipher(new Uint8Array(32).fill(7))] })
-  await mesh.await(note('x').write('old'))
-  const goBack = await mark()
-  await mesh.await(note('x').write('new'))
-  expect((await goBack()).changed.first).toEqual(['x'])
-  expect(await mesh.await(note('x').start())).toBe('old')
-})
 
 test('a plan that is too large to keep is made a second time, and counts each actor once', async () => {
   const { mesh, note, mark } = await stage('a')

@@ -13,6 +13,7 @@
 // - [swaps-go-together] Actors that hold each other's unique values are written only if all of them fit, once they ignore each other.
 
 import { inspect } from 'node:util'
+import type { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import { inParallel } from '../../../checkpoint/archive/in-parallel.ts'
 import type { NameSpan } from '../../../checkpoint/archive/stored-log.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
@@ -39,7 +40,7 @@ import type {
   SendBetween,
 } from '../../api/restoring.ts'
 import { checkHost } from '../../driver/rights.ts'
-import { currentOf, FITS, type SentState, toSend, wrapped } from '../activation/system-calls.ts'
+import { currentOf, FITS, type SentState, toSend } from '../activation/system-calls.ts'
 import { type ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'
 import { lengthOf } from '../archive/moment.ts'
 import { MAX_NAME, type Target } from '../call/target.ts'
@@ -83,6 +84,8 @@ export interface RestoringParts extends RuntimeParts {
   readonly target: (type: string, name: string) => Target
   readonly remove: (target: Target, keepName: boolean) => Promise<void>
   readonly openArchive: (at?: number) => Promise<ArchiveReader | undefined>
+  /** `Archiver.key` */
+  readonly archiveKey: () => Cipher | undefined
 }
 
 /** `node.restoreActors`. `onFailure` gets the error of each actor that fails. */
@@ -92,7 +95,7 @@ export async function restoreActors(
   options: RestoreActorsOptions,
   onFailure: (error: unknown) => void = () => {},
 ): Promise<RestoredActors> {
-  const { mesh, cipher } = parts
+  const { mesh } = parts
   checkHost(mesh, 'restoring actors')
   checkNames(options, OPTIONS, 'options')
   checkDefined(
@@ -106,10 +109,6 @@ export async function restoreActors(
       'the key-value store cannot go back, because its versions never repeat. Restore the mesh into another directory, and copy the keys from there',
     )
   refuseReserved(type)
-  if (mesh.registry?.keyId !== undefined && cipher === undefined)
-    throw new BadInputError(
-      'this mesh is encrypted, and only its key shows that a state is genuine. Restore actors on a peer that has the key',
-    )
   const { source } = options
   const [at, span] = [timeOption(options.at), spanOfNames(type, options)]
   if (at === undefined && source === undefined)
@@ -120,8 +119,8 @@ export async function restoreActors(
   try {
     const present = await sources.present(type)
     if (source === undefined) return await restore(await sources.at(at!, present.moment), present)
-    return await readSource(source, 'restored', async (objects) => {
-      const reader = await readerOf(objects, cipher, at)
+    return await readSource(source, 'restored', async (objects, key) => {
+      const reader = await readerOf(objects, key ?? parts.archiveKey(), at)
       const moment = await wholeMomentIn(reader, at)
       return restore(
         new PastActors(parts, moment, async (each) => reader.log(each.key, lengthOf(each))),
@@ -404,18 +403,11 @@ class Restore {
 
   /** Resolves with its error, if it has one. */
   async #adminCall(write: Write, how: Pick<SentState, 'partners' | 'isTrial'>): Promise<unknown> {
-    const { client, cipher, remove } = this.#init.parts
+    const { client, remove } = this.#init.parts
     const target = this.#target(write.name)
     try {
       if (write.kind === 'createdSince') await remove(target, write.keepName)
-      else
-        await client.call(
-          target,
-          RESTORE,
-          [wrapped(target.key, { ...write.sent, ...how }, cipher)],
-          { maxRetries: -1 },
-          'system',
-        )
+      else await client.call(target, RESTORE, [{ ...write.sent, ...how }], { maxRetries: -1 }, 'system')
       return undefined
     } catch (error) {
       return write.kind === 'createdSince' && error instanceof NotFoundError ? undefined : error

@@ -7,6 +7,7 @@ import type { Replayed } from '../../../checkpoint/records/replay.ts'
 import { capabilityAt } from '../../../mesh/capabilities.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { migrationsIn } from '../../../mesh/registry/migrations.ts'
+import type { ArchiveAddress } from '../../api/archive.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { actorsIn } from '../backup/backed-up-actors.ts'
 import { besideCalls } from '../call/scope.ts'
@@ -56,11 +57,11 @@ export type RunningRows =
 /** The rows that this peer's classes of these types make. Throws BadInputError if only other peers have their indexes. */
 export async function* runningRows(
   parts: RuntimeParts,
-  file: string,
+  backup: ArchiveAddress,
   wanted: readonly string[],
   signal: AbortSignal,
 ): AsyncGenerator<RunningRows> {
-  const { mesh, types, makeRef, cipher, pause, hosting, checkOpen } = parts
+  const { mesh, types, makeRef, pause, hosting, checkOpen } = parts
   await mesh.catchUp()
   for (const type of wanted.filter((each) => types.find(each) === undefined)) {
     const host = mesh.registry!.peers.values().find((peer) => capabilityAt(peer, type)?.indexes)
@@ -92,7 +93,7 @@ export async function* runningRows(
     return mesh.background.spend('backfill', records, bytes)
   }
   const isWanted = (type: string): boolean => indexed.has(type)
-  for await (const [actor, stored] of actorsIn(file, { makeRef, cipher, pause, spend, isWanted })) {
+  for await (const [actor, stored] of actorsIn(backup, { makeRef, pause, spend, isWanted })) {
     if (stored instanceof Error || stored.absence !== undefined) continue
     const info = types.find(typeOfActor(actor))!
     const state = await stateOf(info, actor, stored)

@@ -1,7 +1,6 @@
 // What a release says about a consumer, and which host runs it. Every peer derives that host from the registry.
 
 import type { Capabilities } from '../../../mesh/capabilities.ts'
-import { hasKey } from '../../../mesh/placement/candidates.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import { downgradeTarget } from '../../../mesh/registry/migrations.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
@@ -119,6 +118,6 @@ export function chosenOffer(registry: RegistryState, name: string): Offer | unde
     downgradeTarget(registry, type, classVersion) === undefined ? classVersion : -1
   return offersIn(registry)
     .filter((offer) => offer.name === name)
-    .filter(({ peer }) => isLive(registry, peer) && !peer.leaving && hasKey(peer, registry.keyId))
+    .filter(({ peer }) => isLive(registry, peer) && !peer.leaving)
     .sort((a, b) => classOf(b) - classOf(a) || b.version - a.version || rankOf(a) - rankOf(b))[0]
 }

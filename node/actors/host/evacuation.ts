@@ -10,7 +10,7 @@ import { linksOf } from '../../../checkpoint/records/links.ts'
 import { isFreed, isTombstone } from '../../../checkpoint/records/records.ts'
 import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
 import type { JournalClass } from '../../../mesh/log-types.ts'
-import { hasKey, hasLabels } from '../../../mesh/placement/candidates.ts'
+import { hasLabels } from '../../../mesh/placement/candidates.ts'
 import { mayKeep } from '../../../mesh/placement/replicas.ts'
 import { classKey } from '../../../mesh/registry/class.ts'
 import type { Command, ShardEntry, ShardEpoch } from '../../../mesh/registry/types.ts'
@@ -38,7 +38,6 @@ export async function evacuate(init: HostInit, from: LogKey): Promise<void> {
   const [self, journal] = [peers.get(init.mesh.self)!, journals.get(from)]
   const mayCopy = ({ owner, options }: ShardEntry): boolean =>
     owner === null &&
-    hasKey(self, options.keyId) &&
     hasLabels(self.labels, options.labels) &&
     mayKeep({ ...self, canKeep: true }, options.class)
   const use = journal && useOf(journal, shards.unusual().filter(mayCopy))

@@ -408,8 +408,7 @@ export class Host {
     if (last !== undefined && last.absence === undefined) {
       const entry = entryIn(shard, actor, last.incarnation)
       // [client-repeat-is-suspect]. Watches run one after the other, so they are registered together before that.
-      if (shard.crashes && runsMethod(frame))
-        this.#init.poisonChecks.expect(entry, () => workOf(entry, frame))
+      if (shard.crashes && runsMethod(frame)) this.#init.poisonChecks.expect(entry, () => workOf(frame))
       return entry
     }
     if (isEnding(last)) return 'it is being deleted'

@@ -43,7 +43,6 @@ export interface PeerParts
     | 'limits'
     | 'events'
     | 'makeRef'
-    | 'cipher'
     | 'heapUsed'
     | 'shapes'
   > {

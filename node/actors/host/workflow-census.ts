@@ -10,7 +10,6 @@ import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
 import type { OpenWorkflow, WorkflowCount, WorkflowWait } from '../../api/workflow-types.ts'
 import { within } from '../../ports/timing.ts'
-import { cipherFor } from '../messages/encryption.ts'
 import {
   addCount,
   COUNT_WAIT_MS,
@@ -162,12 +161,10 @@ export class WorkflowCensus {
     if (before?.record === found.record) return { ...found, workflows: before.workflows }
     if (last.absence || (newest?.wakeAt !== undefined && !newest.hasWorkflows))
       return { ...found, workflows: [] }
-    const cipher = cipherFor(shard, this.#init.cipher)
     const { taskQueue, bytes } = await restore(
       this.#init,
       key,
       { ...written!, incarnation: last.incarnation },
-      cipher,
       true,
     )
     await this.#init.mesh.background.spend('backfill', 0, bytes)

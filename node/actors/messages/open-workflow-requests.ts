@@ -11,7 +11,7 @@ import {
   text,
   tuple,
 } from '../../../checkpoint/shapes.ts'
-import { type ActorKey, actorKey, compareIds } from '../../../mesh/ids.ts'
+import { compareIds } from '../../../mesh/ids.ts'
 import type { OpenWorkflow, WorkflowCount, WorkflowWait } from '../../api/workflow-types.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 
@@ -87,13 +87,7 @@ export const hostedWorkflows = object<HostedWorkflows>({
   doubt: name,
 })
 
-/** What the answer is encrypted for. */
-export const WORKFLOW_LIST: { readonly what: 'sent'; readonly actor: ActorKey } = {
-  what: 'sent',
-  actor: actorKey('mesh:workflows', 'open'),
-}
-
-/** To each owner of shards. The answer is a {@link HostedWorkflows}, encrypted like their records. */
+/** To each owner of shards. The answer is an encoded {@link HostedWorkflows}. */
 export const WORKFLOWS = requestType(
   'workflows',
   object<WorkflowsWanted>({

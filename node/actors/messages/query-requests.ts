@@ -111,7 +111,7 @@ export interface StatesRequest {
 
 const actors: Reader<StatesRequest['actors']> = list(tuple(singleActor, count), NAMES_PER_BATCH)
 
-/** To the owner of the names. The answer has the first few, at least one, and is encrypted like their records. */
+/** To the owner of the names. The answer has the first few, at least one. */
 export const STATES = requestType(
   'states',
   object<StatesRequest>({

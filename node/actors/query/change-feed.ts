@@ -51,7 +51,7 @@ import {
   offsetOf,
   reachOf,
 } from './cursor.ts'
-import { type Latest, openStates, scan } from './feed-service.ts'
+import { decodeStates, type Latest, scan } from './feed-service.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
 
 /** Large states take long to load, so the time-out doubles after each miss, up to this. */
@@ -226,7 +226,7 @@ export class ChangeFeed {
   async #askStates(owner: BootId, asked: StatesRequest): Promise<readonly (Latest | null)[]> {
     const timeoutMs = this.#statesMs
     try {
-      return openStates(this.#parts, asked, await this.#parts.requests.ask(owner, STATES, asked, timeoutMs))
+      return decodeStates(await this.#parts.requests.ask(owner, STATES, asked, timeoutMs))
     } catch (error) {
       const { cause } = error as Error
       if (cause instanceof SilentPeer && cause.isConnected)
@@ -300,7 +300,7 @@ export class ChangeFeed {
     const { shards } = this.#parts.mesh.registry!
     const early: Early = new Map()
     for (const { states: [actors, answer] = [] } of tails.values())
-      for (const [n, latest] of (actors ? openStates(this.#parts, { actors }, answer!) : []).entries()) {
+      for (const [n, latest] of (actors ? decodeStates(answer!) : []).entries()) {
         const [actor, epoch] = actors![n]!
         if (latest && shards.of(actor)?.epoch === epoch) early.set(actor, latest)
       }

@@ -163,12 +163,10 @@ export function checkKnown({ mesh }: Pick<QueryParts, 'mesh'>, type: string): vo
     throw new UnknownTypeError(`no host has had a class ${type}. "mesh status" shows the types`)
 }
 
-/** Throws if this peer may not see the states of the type. `what`: for the error. */
-export function checkReader({ mesh, cipher, checkOpen }: QueryParts, type: string, what: string): void {
+/** Throws if this peer may not see states. `what`: for the error. */
+export function checkReader({ mesh, checkOpen }: QueryParts, what: string): void {
   checkOpen()
   checkHost(mesh, what)
-  if (mesh.registry?.keyId !== undefined && cipher === undefined)
-    throw new BadInputError(`the states of ${type} are encrypted. Read them at a peer with the key`)
 }
 
 /** [feed-fits-class]. `own`: the class that the reader has named. Throws or rejects if the state has yet to be converted. */
@@ -212,7 +210,7 @@ async function* wholePass(
   const pause = new Backoff(...RETRY_MS)
   for (let failedAt: number | undefined; ; await sleep(clock, pause.next())) {
     signal.throwIfAborted()
-    checkReader(parts, type, 'reading changes')
+    checkReader(parts, 'reading changes')
     try {
       for await (const items of pass(flush)) {
         yield* items

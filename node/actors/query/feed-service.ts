@@ -32,7 +32,6 @@ import { START } from '../activation/poison-checks.ts'
 import { besideCalls } from '../call/scope.ts'
 import { inOlderVersion, UnfitState } from '../execute/migration.ts'
 import type { Resident } from '../host/residents.ts'
-import { cipherFor } from '../messages/encryption.ts'
 import {
   type Mention,
   NAMES_PER_BATCH,
@@ -107,15 +106,8 @@ const sizeOf = ({ state, rows }: Content): number =>
   (state ? state[0].length || ANSWER_BYTES : 0) +
   (rows?.reduce((sum, its) => sum + (its?.[1].length ?? 0), 0) ?? 0)
 
-const placeOf = ({ actors }: Pick<StatesRequest, 'actors'>) =>
-  ({ what: 'sent', actor: actors[0]![0] }) as const
-
 /** Null stands for a name that was left out. */
-export const openStates = (
-  { cipher }: QueryParts,
-  asked: Pick<StatesRequest, 'actors'>,
-  answer: Uint8Array,
-) => answers(decode(cipher?.decrypt(placeOf(asked), answer) ?? answer))
+export const decodeStates = (answer: Uint8Array) => answers(decode(answer))
 
 /** For a content with a state. Throws TooLargeError. */
 export function decodeState({ makeRef, limits }: QueryParts, actor: ActorKey, content: Content): Stored {
@@ -237,9 +229,8 @@ export class FeedService {
   }
 
   async #states(asked: StatesRequest, unsent?: UnsentAnswer): Promise<Uint8Array> {
-    const { mesh, cipher } = this.#parts
+    const { mesh } = this.#parts
     const found: (Latest | null)[] = []
-    const answer = (): Uint8Array => cipher?.encrypt(placeOf(asked), encode(found)) ?? encode(found)
     let total = 0
     while (found.length < asked.actors.length) {
       const type = typeOfActor(asked.actors[0]![0])
@@ -268,13 +259,13 @@ export class FeedService {
       const loaded = await Promise.all(actors.map(([actor, epoch]) => this.#lookUp(actor, epoch, wave)))
       this.#expected.set(type, Math.max(wave.largest, expected / 2))
       for (const [n, newest] of loaded.entries()) {
-        if (wave.left.has(actors[n]![0])) return answer()
+        if (wave.left.has(actors[n]![0])) return encode(found)
         total += newest?.[2] ? sizeOf(newest[2]) : 0
-        if (total > ANSWER_BYTES && found.length > 0) return answer()
+        if (total > ANSWER_BYTES && found.length > 0) return encode(found)
         found.push(newest)
       }
     }
-    return answer()
+    return encode(found)
   }
 
   /** [feed-never-goes-back]: the owner in an epoch has all records up to it. Without an owner, the segments have. */
@@ -287,7 +278,7 @@ export class FeedService {
     const isRead = asked.want.kind === 'read'
     if ((isRead || this.#isIndexed(key)) && newest !== undefined && newest.wakeAt === undefined) {
       const services = { reader, makeRef, slicing: this.#parts }
-      const stored = await restore(services, key, newest, cipherFor(shard, this.#parts.cipher))
+      const stored = await restore(services, key, newest)
       const { prepared } = stored.taskQueue
       if (prepared && (isRead || prepared.movesRows))
         refuse(`knows no host that could end the transaction of ${key}`)
@@ -318,7 +309,6 @@ export class FeedService {
 
   async #read(resident: Resident, asked: Wave, conversion?: Conversion): Promise<Latest | null> {
     const { key, shard, last, written, activation } = resident
-    const cipher = cipherFor(shard, this.#parts.cipher)
     const log = activation?.log.now
     if (last === undefined) return [0, 0]
     if (conversion === undefined && log?.durable === log?.sequence && this.#comesAnyway(resident, asked))
@@ -332,7 +322,7 @@ export class FeedService {
     if (cached !== undefined)
       return isLeftOut(asked, key, sizeOf(cached)) ? null : [incarnation, sequence, addTo(asked, cached)]
     const services = { reader, makeRef, slicing: this.#parts }
-    const load = () => restore(services, key, { ...written!, incarnation }, cipher, kind !== 'read')
+    const load = () => restore(services, key, { ...written!, incarnation }, kind !== 'read')
     const stored = absence ? undefined : (log ?? (await this.#loads.run(asked.expected, load)))
     if (stored && !log && kind === 'read') reader.records.keepState(key, written!, stored)
     if (stored !== undefined && conversion === undefined && this.#needsConversion(resident, stored, asked)) {

@@ -4,12 +4,10 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { RocksTable } from '../../../checkpoint/store/rocks-table.ts'
 import { CLOSE } from '../../api/close.ts'
-import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../../index.ts'
+import { Actor, createNode, index, type MeshNode } from '../../index.ts'
 import { MANY_ROWS } from './prefix-counts.ts'
 
-const [KEY, NEW_KEY] = ['5e'.repeat(32), '7a'.repeat(32)]
 /** Addresses and notes that a storage engine cannot compress. The last key of a file is also in RocksDB's manifest. */
 const USERS = { ada: ['aJ9x2Qv7Rt0', 'Lm4Zp8Wc1Hs'], zoe: ['zB5n3Ye6Ku2', 'Df7Gi0Xo9Tq'] } as const
 
@@ -33,14 +31,14 @@ async function listed(node: MeshNode): Promise<readonly string[]> {
 }
 
 /** A stopped peer with both users in its index. */
-async function stage(first: Pick<NodeOptions, 'encryption'>) {
+async function stage() {
   const dataDir = mkdtempSync(join(tmpdir(), 'index-files-'))
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
   const rows = join(dataDir, 'rows')
   const [log, ignore] = [vi.fn(), () => {}]
   const logger = { debug: ignore, info: log, warn: log, error: log, fatal: log }
-  const start = async (options = first): Promise<MeshNode> => {
-    const node = await createNode({ dataDir, actors: { User }, logger, ...options })
+  const start = async (): Promise<MeshNode> => {
+    const node = await createNode({ dataDir, actors: { User }, logger })
     onTestFinished(() => node[CLOSE]())
     return node
   }
@@ -54,20 +52,13 @@ async function stage(first: Pick<NodeOptions, 'encryption'>) {
   return {
     rows,
     start,
-    filesWith,
     showing: (texts: readonly string[]) => texts.flatMap(formsOf).flatMap(filesWith),
     wasRebuilt: () => /index rows has failed|built anew/.test(log.mock.calls.join()),
   }
 }
 
-async function valuesIn(directory: string): Promise<readonly Buffer[]> {
-  const table = new RocksTable(directory)
-  const rows = await table.range('', '~', 1000).finally(() => table.close())
-  return rows.map(([, value]) => Buffer.from(value))
-}
-
 test("an erasure takes a deleted actor's keys and values out of the files", async () => {
-  const { start, showing, wasRebuilt } = await stage({})
+  const { start, showing, wasRebuilt } = await stage()
   for (const text of USERS.zoe) expect(showing([text])).not.toEqual([])
   const node = await start()
   expect(await listed(node)).toEqual(['ada', 'zoe'])
@@ -79,31 +70,9 @@ test("an erasure takes a deleted actor's keys and values out of the files", asyn
   expect(wasRebuilt()).toBe(false)
 })
 
-test('with a key nothing is readable, and its change leaves no old ciphertext and needs no backfill', async () => {
-  const { rows, start, showing, filesWith, wasRebuilt } = await stage({ encryption: { key: KEY } })
-  expect(showing(Object.values(USERS).flat())).toEqual([])
-  const old = await valuesIn(rows)
-  expect(old.flatMap(filesWith)).not.toEqual([])
-  const node = await start({ encryption: { key: NEW_KEY, previous: [KEY] } })
-  do expect(await listed(node)).toEqual(['ada', 'zoe'])
-  while (!node.status().encryption?.detail.includes('can be dropped'))
-  await node[CLOSE]()
-  expect(old.flatMap(filesWith)).toEqual([])
-  expect(await listed(await start({ encryption: { key: NEW_KEY } }))).toEqual(['ada', 'zoe'])
-  expect(wasRebuilt()).toBe(false)
-})
-
-async function dropPartition(rows: string): Promise<void> {
-  const table = new RocksTable(rows)
-  await table.write([['p1'], ['h1']]).finally(() => table.close())
-}
-
-test.each([
-  ['a damaged file', {}, (rows: string): unknown => writeFileSync(join(rows, 'CURRENT'), 'nonsense')],
-  ['a forged write', { encryption: { key: KEY } }, dropPartition],
-])('after %s the rows are made again', async (_, options, damage) => {
-  const { rows, start, wasRebuilt } = await stage(options)
-  await damage(rows)
+test('after a file is damaged, the rows are made again', async () => {
+  const { rows, start, wasRebuilt } = await stage()
+  writeFileSync(join(rows, 'CURRENT'), 'nonsense')
   expect(await listed(await start())).toEqual(['ada', 'zoe'])
   expect(wasRebuilt()).toBe(true)
 })

@@ -27,14 +27,10 @@ export const isLive = ({ boots }: RegistryState, { boot }: PeerEntry): boolean =
   boots.get(boot)?.status === 'live'
 
 /** The hosts that could have the index, in any definition. Their order is the same for all indexes of a type. */
-export function rankedHosts(
-  { peers, keyId }: RegistryState,
-  type: string,
-  index: string,
-): readonly PeerEntry[] {
+export function rankedHosts({ peers }: RegistryState, type: string, index: string): readonly PeerEntry[] {
   const placeOf = ({ peer }: PeerEntry): number => hash53(`${type} ${peer}`)
   return [...peers.values()]
-    .filter((peer) => peer.canHost && (keyId === undefined || peer.keyId !== undefined))
+    .filter((peer) => peer.canHost)
     .filter((peer) => definitionAt(peer, type, index) !== undefined)
     .sort((a, b) => placeOf(a) - placeOf(b))
 }

@@ -78,7 +78,7 @@ export interface ReplicaStatus extends Pick<IndexStatus, 'ready' | 'progress' | 
   readonly actors: number
   readonly failed: number
   readonly outdated: number
-  /** The first that has failed, with the reason. Empty if there is none, or the states are encrypted. */
+  /** The first that has failed, with the reason. Empty if there is none. */
   readonly failure: string
   /** So many fail that the release is to blame, and not the states. */
   readonly failsBroadly: boolean
@@ -162,9 +162,8 @@ export class IndexService {
           info: { title, definition },
           stored,
           indexer,
+          failure,
         } = replica
-        // A message can contain parts of an encrypted state, and whoever asks for a status needs no key.
-        const failure = this.#parts.cipher === undefined ? replica.failure : undefined
         const { isServing, isStuck, progress, isVerifying } = indexer!
         const [actors, failed] = [actorsIn(stored), failedIn(stored)]
         return {
@@ -258,16 +257,15 @@ export class IndexService {
   // Which replicas are here
 
   async #load(): Promise<void> {
-    const { makeRef, logger, closed, mesh, cipher } = this.#parts
+    const { makeRef, logger, closed, mesh } = this.#parts
     const failed = (err: unknown): void => {
       if (closed()) return
       logger.warn({ err }, 'the table of index rows has failed. It is made again from the logs')
       this.stop()
       this.#again.ask()
     }
-    const lacksKey = mesh.registry!.keyId !== undefined && cipher === undefined
     // A former release may have left rows, which no erasure would reach.
-    const isUseless = this.#table !== undefined || this.#types.length === 0 || lacksKey
+    const isUseless = this.#table !== undefined || this.#types.length === 0
     const table = new IndexTable(this.#sorted, makeRef, failed, () =>
       hash53(`${mesh.boot} ${this.#orders++}`),
     )

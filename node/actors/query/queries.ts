@@ -1,6 +1,5 @@
 // Indexes, change feeds and migrations on one peer (ADRs 0061 and 0070).
 
-import { EncryptedTable } from '../../../checkpoint/records/encrypted-table.ts'
 import type { SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import { type PeerId, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorClass } from '../../api/actor.ts'
@@ -32,8 +31,6 @@ import { followState, type WatchedState } from './state-watch.ts'
 import { Trials } from './trials.ts'
 import { UniqueValues } from './unique-values.ts'
 
-/** Encrypting a partition again costs as much as indexing this many actors. */
-const PARTITION_COST = 5
 /** Enough for some thousand states. */
 const FINISH_MS = 1500
 
@@ -64,9 +61,7 @@ export class Queries {
       requests: new BootRequests(init.mesh, init.clock),
     }
     this.#parts = parts
-    const rest = (partitions: number) => init.mesh.background.spend('backfill', partitions * PARTITION_COST)
-    const rows = init.cipher ? new EncryptedTable(table, init.cipher, rest) : table
-    this.replicas = new IndexService(parts, new RangeCache(rows, init.limits.cacheBytes / 2))
+    this.replicas = new IndexService(parts, new RangeCache(table, init.limits.cacheBytes / 2))
     new FeedService(parts)
     this.migrator = new Migrator(parts)
     this.trials = new Trials(parts, this.replicas)

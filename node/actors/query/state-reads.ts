@@ -92,7 +92,7 @@ export async function attemptStates(
   isCaughtUp = false,
 ): Promise<readonly ReadState[] | string> {
   const { mesh } = parts
-  checkReader(parts, followed.type, 'reading states')
+  checkReader(parts, 'reading states')
   const own = followed.isUntyped ? undefined : followed.info
   const epochs = () => actors.map((actor) => mesh.registry?.shards.of(actor)?.epoch).join()
   const before = epochs()

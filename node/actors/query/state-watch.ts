@@ -1,7 +1,7 @@
 // Keeps the stored state of one actor fresh for live queries (watch/inputs.ts), and never starts that actor.
 //
 // Its owner only says that something may have changed, in a stream for which no method runs. The state then comes like any
-// other read of states, so the same rules hold for its version, its encryption and who may see it.
+// other read of states, so the same rules hold for its version and for who may see it.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { ActorUnavailableError } from '../../api/errors.ts'

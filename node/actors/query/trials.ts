@@ -133,9 +133,7 @@ export class Trials {
       if (why !== undefined) reasons.push(`${actor}: ${why}`)
     }
     if (!failsBroadly(reasons.length, tried)) return ''
-    // A message can contain parts of an encrypted state, and whoever asks for readiness needs no key.
-    const first = this.#parts.cipher === undefined ? `, such as ${reasons[0]}` : ''
-    return `its class ${info.name} fails for ${reasons.length} of ${tried} stored states ${which}${first}. "mesh check" names them all`
+    return `its class ${info.name} fails for ${reasons.length} of ${tried} stored states ${which}, such as ${reasons[0]}. "mesh check" names them all`
   }
 
   async #whyUnfit(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<string | undefined> {

@@ -1,5 +1,5 @@
 // Dead letters: sends, alarms, workflows and changes that have failed for good. One ordinary actor, whose class every peer has, keeps them for
-// the whole mesh. So they are as durable as any state, encrypted and in backups like it, and need none of the actors that
+// the whole mesh. So they are as durable as any state, are in backups like it, and need none of the actors that
 // they are from. A retry is a send of that actor, which becomes a dead letter again if it fails.
 // The retry of a change is only noted here, where its consumer watches for it.
 //
@@ -371,9 +371,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   /** The last step of each change, when nothing can throw any more. `id`: of the newest letter. */
   #note(id = [...this.state.letters.keys()].at(-1)): void {
     const { letters } = this.state
-    // The registry is on every disk, and a cause can contain parts of an encrypted state.
-    const isSecret = this.#around.mesh.registry?.keyId !== undefined
-    this.#notice = id === undefined ? '' : noticeOf(letters.size, letters.get(id)!, isSecret)
+    this.#notice = id === undefined ? '' : noticeOf(letters.size, letters.get(id)!)
   }
 
   async #publish(): Promise<void> {
@@ -425,12 +423,11 @@ function kindOf({ origin: { alarm, job, workflow, call }, consumer }: Letter): D
   return workflow ? 'workflow' : call ? 'call' : job ? 'job' : alarm === undefined ? 'send' : 'alarm'
 }
 
-function noticeOf(count: number, letter: Letter, isSecret: boolean): string {
+function noticeOf(count: number, letter: Letter): string {
   const { target, method, cause } = letter
   const what = `${{ call: 'an interrupted call to', send: 'a send to', alarm: 'an alarm of', job: 'a job of', workflow: 'a workflow of', change: 'a change of' }[kindOf(letter)]} ${target}`
   const which = count === 1 ? '1 dead letter:' : `${count} dead letters. The newest:`
-  const why = isSecret ? '' : ` (${cause})`
-  return `${which} ${what} failed for good in ${method.slice(0, 200)}${why}. "mesh dead-letters" lists, retries and drops them`.toWellFormed()
+  return `${which} ${what} failed for good in ${method.slice(0, 200)} (${cause}). "mesh dead-letters" lists, retries and drops them`.toWellFormed()
 }
 
 /** From the notice, which begins with their number. */

@@ -47,7 +47,6 @@ export {
   UnserialisableStateError,
   UnsupportedPlatformError,
   WorkflowCancelledError,
-  WrongKeyError,
   WrongSecretError,
 } from '../../api/errors.ts'
 export { TIME_BOUNDS_MS } from '../../api/metrics.ts'

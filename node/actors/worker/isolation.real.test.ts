@@ -222,18 +222,15 @@ test('a state in its own fields survives the thread', async () => {
   expect(await actor.look()).toEqual({ total: 5, seen: [['a', 5]], starts: [true] })
 })
 
-test('a migrated state, also with encryption, and the report of a crash', async () => {
-  const encryption = { key: 'ab'.repeat(32) }
-  const before = await createNode({ dataDir: join(dataDir, 'shapes'), actors: { Shape }, encryption })
+test('a migrated state, after a crash', async () => {
+  const before = await createNode({ dataDir: join(dataDir, 'shapes'), actors: { Shape } })
   expect(await before.actor(Shape, 'x').grow(3)).toBe(3)
   await before.actor(Shape, 'x').crash('a secret')
   expect(await before.actor(Shape, 'x').grow(1)).toBe(4)
-  expect(JSON.stringify([(await before.actors()).actors, before.reports()])).not.toContain('a secret')
   await before[CLOSE]()
   const after = await createNode({
     dataDir: join(dataDir, 'shapes'),
     actors: { Shape: NewerShape },
-    encryption,
   })
   expect(await after.actor(NewerShape, 'x').grow(1)).toEqual([4, 1])
   await after[CLOSE]()

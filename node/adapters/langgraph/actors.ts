@@ -64,7 +64,7 @@ export interface RecordState {
   record: AnyRecord | null
 }
 
-// Names and keys are hashes, because IDs and namespaces can be long, and names are neither encrypted nor erased at once.
+// Names and keys are hashes, because IDs and namespaces can be long, and names are not erased at once.
 export const threadName = (thread: string): string => hashOf([thread])
 export const chunkName = (generation: string, hash: string): string => hashOf([generation, hash])
 export const checkpointName = (generation: string, { namespace, id }: Address): string =>

@@ -167,6 +167,3 @@ export const STOP_DEADLINE_MS = 900
 export const STOP_FLUSH_MS = 200
 export { MAX_TEXT } from '../../driver/registry-shapes.ts'
 export const MAX_ADDRESSES = 64
-
-/** Previous encryption keys of a peer. Their IDs are part of its gossip; a change needs one, and old backups a few. */
-export const MAX_PREVIOUS_KEYS = 16

@@ -58,11 +58,9 @@ import type {
 } from '../../../mesh/registry/types.ts'
 import {
   actor,
-  anyKeyId,
   boot,
   classOptions,
   journalClass,
-  keyId,
   labels,
   log,
   MAX_ID,
@@ -77,14 +75,13 @@ import {
   yes,
 } from '../../driver/registry-shapes.ts'
 import type { ServiceFrame } from '../../ports/ports.ts'
-import { MAX_ADDRESSES, MAX_PREVIOUS_KEYS } from './limits.ts'
+import { MAX_ADDRESSES } from './limits.ts'
 
 /** Limit for lists that grow with the number of actors or blocks. */
 const MANY = 1_000_000
 
 const store = text<StoreId>(MAX_ID, 1)
 const id = text(MAX_ID, 1)
-const previousKeyIds = optional(list(anyKeyId, MAX_PREVIOUS_KEYS))
 const longText = text(64 * 1024)
 const hash = text(128)
 const blocks = list(bytes, MANY)
@@ -123,12 +120,11 @@ const description = object<PeerDescription>({
   labels,
   types,
   resources,
-  keyId,
-  previousKeyIds,
   canHost: flag,
   canKeep: flag,
   visitor: optional(flag),
   canArchive: optional(flag),
+  hasArchiveKey: optional(flag),
   release: optional(text(MAX_RELEASE_LENGTH)),
   damaged: optional(flag),
   torn: optional(flag),
@@ -195,11 +191,10 @@ export const commands: Variants<Command, 'kind'> = {
         ),
       ),
       resources,
-      keyId,
-      previousKeyIds,
       canHost: flag,
       canKeep: flag,
       canArchive: optional(flag),
+      hasArchiveKey: optional(flag),
     }),
     previous: list(boot, 10_000),
     stopped: optional(boot),
@@ -304,7 +299,6 @@ export const commands: Variants<Command, 'kind'> = {
   },
   trying: { boot, works },
   tried: { boot, lostAt: optional(time), isCulprit: optional(oneOf(true)), works },
-  useKey: { keyId: anyKeyId },
   erasable: { at: time },
   erase: { at: time, answers: optional(oneOf(true)), all: optional(oneOf(true)), purgeAt: optional(time) },
   inspected: { round: count, below: count, condemned: optional(log) },
@@ -312,7 +306,6 @@ export const commands: Variants<Command, 'kind'> = {
   copied: { journal: log, length: count, shards },
   compacted: { term: count },
   purged: { round: count, retains: flag },
-  dropKey: { keyId: anyKeyId },
   attach: { boot },
   detach: { boot },
   clockSetBack: { aheadMs: count },
@@ -340,7 +333,6 @@ const notDone = object<CommandResult & { ok: false }>({
     'expired',
     'boot-dead',
     'store-foreign',
-    'wrong-key',
     'class-conflict',
     'unknown-type',
     'stale-epoch',

@@ -1,13 +1,10 @@
-// What docs/operating/trust.md promises about members without the encryption key, above all about a rented disk.
+// What docs/operating/trust.md promises about members that only keep copies or only call.
 
-import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { serialize } from 'node:v8'
 import { expect, test, vi } from 'vitest'
-import { CLOSE } from '../../api/close.ts'
-import { Actor, index, type MeshNode, type NodeOptions, type Role, unique } from '../../index.ts'
+import { Actor, index, type MeshNode, type Role, unique } from '../../index.ts'
 import { METRICS } from '../../ops/observe/metrics-schema.ts'
-import { insideOf, isWhole, soon, start, tempDir } from './test-support/nodes.ts'
+import { insideOf, isWhole, soon, start } from './test-support/nodes.ts'
 
 const TOO_LOW = { code: 'ROLE_TOO_LOW', executed: 'no' }
 const SECRET = 'Zq7-confidential'
@@ -30,29 +27,25 @@ class Patient extends Actor<{ finding: string }> {
   }
 }
 
-class Broken extends Actor {
-  static readonly options = { maxRestarts: 0 }
-  override onActivate(): void {
-    throw new Error(SECRET)
-  }
-  touch(): void {}
-}
-
-const actors = { Patient, Broken }
+const actors = { Patient }
 const ada = (node: MeshNode) => node.actor(Patient, 'ada')
 const findings = (node: MeshNode) => node.index(Patient, 'finding')
 const first = (values: AsyncIterable<unknown>) => values[Symbol.asyncIterator]().next()
 
-async function hostAnd(role: Role, options: Partial<NodeOptions> = {}) {
-  const host = await start({ actors, encryption: { key: Buffer.alloc(32, 7) }, ...options })
+async function hostAnd(role: Role) {
+  const host = await start({ actors })
   const other = await start({ name: 'other', actors, host: false, invite: await host.invite({ role }) })
   await isWhole([host, other])
   const { driver } = insideOf(other)
   const spies = [vi.spyOn(driver, 'service'), vi.spyOn(driver, 'message'), vi.spyOn(driver, 'gossip')]
+  const isCopy = (call: readonly unknown[]) =>
+    call.some((each) => 'proofs' in Object(each) || 'blocks' in Object(each))
   return {
     host,
     other,
-    hasHeard: (text: string) => spies.some(({ mock }) => serialize(mock.calls).includes(text)),
+    /** In anything but the blocks of the logs that it keeps. */
+    hasHeard: (text: string) =>
+      spies.some(({ mock }) => serialize(mock.calls.filter((call) => !isCopy(call))).includes(text)),
     skipOwnChecks: () => vi.spyOn(driver, 'roleOf').mockReturnValue('admin'),
   }
 }
@@ -82,11 +75,6 @@ async function expectRefused(deeds: readonly (() => PromiseLike<unknown>)[]): Pr
   for (const deed of deeds) await expect(deed(), String(deed)).rejects.toMatchObject(TOO_LOW)
 }
 
-const filesWith = (text: string, directory: string): readonly string[] =>
-  readdirSync(directory, { recursive: true, withFileTypes: true })
-    .filter((file) => file.isFile() && readFileSync(join(file.parentPath, file.name)).includes(text))
-    .map(({ name }) => name)
-
 test('an honest keeper is told at once, also in an attached process, and its own status works', async () => {
   const { host, other } = await hostAnd('keep')
   for (const node of [other, await start({ actors, host: false, dataDir: other.dataDir })]) {
@@ -114,18 +102,16 @@ test('an honest keeper is told at once, also in an attached process, and its own
   await soon(async () => expect(await host.metrics()).toMatchObject([{ memory: {} }, { memory: {} }]))
 })
 
-test('[keepers-only-keep]: a modified keeper hears no data, and none is on any disk or in the archive', async () => {
-  const bucket = tempDir()
-  const { host, other, hasHeard, skipOwnChecks } = await hostAnd('keep', { archive: join(bucket, 'archive') })
+test('[keepers-only-keep]: a modified keeper hears no data but its copies, and changes none', async () => {
+  const { host, other, hasHeard, skipOwnChecks } = await hostAnd('keep')
   await isWhole([host, other, await start({ host: false, invite: await host.invite({ role: 'keep' }) })])
   await host.metrics()
   await ada(host).write(SECRET)
   await host.kv.put('k', SECRET)
   await host.kv.put(SECRET, 1)
   await ada(host).send.fail()
-  await soon(async () => expect(await host.deadLetters()).toHaveLength(1))
-  await expect(host.actor(Broken, 'b').touch()).rejects.toThrow()
   expect(await findings(host).get(SECRET)).toMatchObject({ name: 'ada' })
+  await soon(async () => expect(await host.deadLetters()).toHaveLength(1))
 
   const own = skipOwnChecks()
   await expectRefused(callsAndWatches(other))
@@ -134,14 +120,10 @@ test('[keepers-only-keep]: a modified keeper hears no data, and none is on any d
   own.mockRestore()
 
   expect([await ada(host).read(), await host.kv.get('k')]).toMatchObject([SECRET, { value: SECRET }])
-  await host.verifyArchive()
-  await host.backup(join(bucket, 'file'))
-  await Promise.all([host[CLOSE](), other[CLOSE]()])
-  expect([hasHeard('Patient/ada'), hasHeard(SECRET)]).toEqual([true, false])
-  expect([other.dataDir, host.dataDir, bucket].flatMap((each) => filesWith(SECRET, each))).toEqual([])
+  expect([hasHeard('the role "keep"'), hasHeard(SECRET)]).toEqual([true, false])
 })
 
-test('a caller without the key reads rows, but no states, and watches none of the bookkeeping', async () => {
+test('a caller reads rows, but no states, and watches none of the bookkeeping', async () => {
   const { host, other } = await hostAnd('call')
   await ada(host).write(SECRET)
   expect(await findings(other).get(SECRET)).toMatchObject({ value: SECRET })
@@ -188,23 +170,4 @@ test('[role-holds-until-answer]: what a modified caller has asked for ends with 
   demoted.resolve(SECRET as never)
   await expect(held).rejects.toThrow('the role "keep"')
   expect([hasHeard('harmless'), hasHeard(SECRET)]).toEqual([true, false])
-})
-
-test('a host without the key reads rows, and gets states only encrypted', async () => {
-  const { host, other, hasHeard } = await hostAnd('host')
-  await ada(host).write(SECRET)
-  const [asker, asked] = [insideOf(other).driver, insideOf(host).driver]
-  const requests = vi.spyOn(asked, 'ask')
-  await first(host.changes(Patient, { follow: false }))
-  await host.workflows()
-  await host.explainActor(Patient, 'ada')
-  const replayed = requests.mock.calls.filter(([, { kind }]) =>
-    ['states', 'workflows', 'actor'].includes(kind),
-  )
-  expect(replayed.map(([, { kind }]) => kind)).toContain('states')
-  for (const request of replayed) await asker.ask(...request)
-  await expect(other.actorState(Patient, 'ada')).rejects.toThrow('encrypted')
-  await expect(first(other.changes(Patient))).rejects.toThrow('encrypted')
-  expect(hasHeard(SECRET)).toBe(false)
-  expect(await findings(other).get(SECRET)).toMatchObject({ value: SECRET })
 })

@@ -83,9 +83,9 @@ export async function expelPeer(
     )
   const outcome = await carryOut(parts, { kind: 'expel', peer, at: driver.wall, ...secret })
   const refOf = refsOf(driver)
-  const { access, keyId } = driver.registry!
+  const { access } = driver.registry!
   const invited = access.members.filter(({ invitedBy }) => invitedBy === peer).map((each) => refOf(each.peer))
-  return { ...outcome, peer: refOf(peer), invited, isEncrypted: keyId !== undefined }
+  return { ...outcome, peer: refOf(peer), invited }
 }
 
 export async function changeRole(parts: TrustParts, target: string, role: Role): Promise<RoleOutcome> {

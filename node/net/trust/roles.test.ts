@@ -376,25 +376,6 @@ test('a host manages actors, and cannot decide who belongs', async () => {
     expect(allowed).not.toContain(kind)
 })
 
-test('a state of an encrypted mesh cannot come from a host without the key', async () => {
-  const a = await start({ encryption: { key: Buffer.alloc(32, 7) } })
-  const b = await start({ invite: await a.invite(), host: false })
-  await counterAt(b).increment()
-  const system = (method: string, ...args: unknown[]) =>
-    withFrames(
-      () => ({ method, system: true, args: encode(args) }),
-      async () => counterAt(b).increment(),
-    )
-  const { driver } = insideOf(b)
-  const keyId = driver.registry!.keyId!
-  driver.describe({ ...driver.members().find(({ peer }) => peer === driver.self)!.description, keyId })
-  await soon(() => expect(insideOf(a).driver.registry!.peers.get(driver.self)).toMatchObject({ keyId }))
-  await expect(
-    system('#restore', { state: encode({ count: 9 }), version: 0, fields: ['count'] }),
-  ).rejects.toThrow()
-  expect(await counterAt(b).get()).toBe(1)
-})
-
 test('a running peer follows its role up and down, and no call is lost', async () => {
   const [a, b, c] = await meshWith('keep', 'call')
   const names = [...'0123456789abcdefghij']

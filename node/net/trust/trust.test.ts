@@ -204,7 +204,6 @@ describe('an expulsion', () => {
       expect(await by.expel(gone.name)).toMatchObject({
         peer: { peerId: gone.peerId },
         away: [],
-        isEncrypted: false,
       })
       await gone.closed
       expect(await calls).toEqual(names.map(() => 2))

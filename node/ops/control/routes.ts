@@ -139,6 +139,9 @@ const shortWait = where<number>(
 const actor = { type: filled, name: filled }
 /** An absolute path on the node's machine. */
 const file = filled
+/** `key`: that of the backup or the archive, in hex or base64. */
+const backup = { file, key: optional(filled) }
+const keyOption = (key: string | undefined) => (key === undefined ? {} : { key })
 const ids = list(positive)
 const key = text()
 const ofIndex = { type: filled, index: filled }
@@ -327,8 +330,10 @@ export const ROUTES = {
     COPY_MS,
     (node, { check, all }) => node.erase({ check, all }),
   ),
-  'POST /v1/backup': operation({ file }, COPY_MS, (node, { file }) => node.backup(file)),
-  'POST /v1/backup-peer': operation({ file }, ANSWER_MS, (node, { file }) => node.backupPeer(file)),
+  'POST /v1/backup': operation(backup, COPY_MS, (node, { file, key }) => node.backup(file, keyOption(key))),
+  'POST /v1/backup-peer': operation(backup, ANSWER_MS, (node, { file, key }) =>
+    node.backupPeer(file, keyOption(key)),
+  ),
   'POST /v1/archive/take-over': operation({}, GIVE_UP_MS, (node) => node.takeOverArchive()),
   'POST /v1/restore-actor': operation({ ...actor, file }, COPY_MS, (node, { file, type, name }) =>
     node.restoreActor(file, type, name),
@@ -343,13 +348,18 @@ export const ROUTES = {
       gte: someName,
       lte: someName,
       source: optional(filled),
+      key: backup.key,
       deleteCreated: optional(flag),
       dryRun: optional(flag),
     },
     COPY_MS,
-    (node, { id, type, ...options }) =>
+    (node, { id, type, source, key, ...options }) =>
       node
-        .restoreActors(type, { ...options, onProgress: (progress) => restores.set(id, progress) })
+        .restoreActors(type, {
+          ...options,
+          source: source && { url: source, ...keyOption(key) },
+          onProgress: (progress) => restores.set(id, progress),
+        })
         .finally(() => restores.delete(id)),
   ),
   /** `progress` is left out before the first actors are compared, and after the end. */

@@ -24,9 +24,13 @@ const actor = object<ActorName>({ type: text(), name: text() })
 
 const feed = object<ChangesRequest>({ type: text(), after: optional(text()), follow: flag })
 
-const rows = object<RowsRequest>({ file: text(), types: list(text()) })
+const rows = object<RowsRequest>({ file: text(), key: optional(text()), types: list(text()) })
 
-export type RowsIn = (file: string, types: readonly string[], signal: AbortSignal) => AsyncIterable<unknown>
+export type RowsIn = (
+  backup: { url: string; key?: string },
+  types: readonly string[],
+  signal: AbortSignal,
+) => AsyncIterable<unknown>
 
 export function watchKv(kv: KeyValueStore, body: unknown, response: ServerResponse): Promise<void> {
   const { key = '', prefix, ...from } = bodyOf(watch, body)
@@ -52,10 +56,10 @@ export function watchChanges(node: ControlledNode, body: unknown, response: Serv
 }
 
 export function streamRows(rowsIn: RowsIn, body: unknown, response: ServerResponse): Promise<void> {
-  const { file, types } = bodyOf(rows, body)
+  const { file, key, types } = bodyOf(rows, body)
   return stream(
     response,
-    (signal) => rowsIn(file, types, signal),
+    (signal) => rowsIn({ url: file, ...(key !== undefined && { key }) }, types, signal),
     (line) => line,
   )
 }

@@ -26,6 +26,8 @@ export const ROWS_ROUTE = 'POST /v1/rows'
 export interface RowsRequest {
   /** An absolute path on the node's machine. */
   readonly file: string
+  /** That of the file, if it has one. */
+  readonly key?: string | undefined
   readonly types: readonly string[]
 }
 

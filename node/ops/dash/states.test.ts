@@ -1,6 +1,5 @@
 // The table of states in a real browser, through peers that may and may not read them. Skipped where there is no Chromium.
 
-import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -43,7 +42,6 @@ class Scan extends Actor {
 
 describe.skipIf(CHROMIUM === undefined)('the table of states', () => {
   const directory = mkdtempSync(join(tmpdir(), 'dash-'))
-  const encryption = { key: randomBytes(32) }
   const nodes: MeshNode[] = []
   const wrong: string[] = []
   let host: MeshNode
@@ -73,7 +71,7 @@ describe.skipIf(CHROMIUM === undefined)('the table of states', () => {
     )
 
   beforeAll(async () => {
-    host = await start('berlin', { actors: { Card, Scan }, encryption })
+    host = await start('berlin', { actors: { Card, Scan } })
     await host.actor(Card, 'a').set({ rank: 2, tags: ['secret'] })
     await host.actor(Card, HOSTILE).set({ rank: 1, [HOSTILE]: HOSTILE })
     await host.transaction(() => host.kv.put('key', 1), { idempotencyKey: 'once' })
@@ -128,14 +126,11 @@ describe.skipIf(CHROMIUM === undefined)('the table of states', () => {
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
   })
 
-  test.each([
-    ['the key', 'host', {}, /Only names are shown: .*encrypted/],
-    ['the role', 'call', { encryption }, /Only names are shown: .*role/],
-  ] as const)('a peer without %s says so, and shows names', PATIENCE, async (name, role, options, why) => {
-    const invite = await host.invite({ role })
-    const peer = await start(name, { invite, host: false, keep: false, ...options })
+  test('a peer without the role says so, and shows names', PATIENCE, async () => {
+    const invite = await host.invite({ role: 'call' })
+    const peer = await start('caller', { invite, host: false, keep: false })
     await page.goto(`${peer.dashboard}#/actors/Card`)
-    await see(why)
+    await see(/Only names are shown: .*role/)
     await page.getByRole('link', { name: 'Card/a' }).waitFor()
     const body = JSON.stringify({ type: 'Card', names: ['a'] })
     const answer = await fetch(`${peer.dashboard}v1/state-table`, { method: 'POST', body })

@@ -81,20 +81,6 @@ test('a peer without the class reads states: of a busy actor, and as of a record
   await expect(other.actorState('Cart', 'nobody')).rejects.toMatchObject({ code: 'NOT_FOUND' })
 })
 
-test('the state of an encrypted actor needs the key', async () => {
-  const key = '5e'.repeat(32)
-  const host = await start({ encryption: { key } })
-  const keyless = await start({ actors: {}, invite: await host.invite() })
-  await host.actor(Cart, 'ada').add('tea')
-  expect((await host.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea'] })
-  await expect(keyless.actorState('Cart', 'ada')).rejects.toThrow('has not the key')
-  await keyless.metrics()
-  await expect(host.actor(Cart, 'ada').fail()).rejects.toThrow('too many')
-  const metrics = JSON.stringify(await keyless.metrics())
-  expect(metrics).toContain('"text":"RangeError"')
-  expect(metrics).not.toContain('too many')
-})
-
 test('explains actors that were not created, have no owner, or have ended', async () => {
   const { host, other } = await two()
   await expect(host.actor(Broken, 'x').ping()).rejects.toThrow('no database')

@@ -12,7 +12,7 @@ import {
   typeOfActor,
 } from '../../../mesh/ids.ts'
 import { knownNames, withNames } from '../../../mesh/peer-names.ts'
-import { hasKey, hasLabels } from '../../../mesh/placement/candidates.ts'
+import { hasLabels } from '../../../mesh/placement/candidates.ts'
 import type { Saved } from '../../actors/activation/activation-log.ts'
 import { type ActivityDetails, IDLE, type Lock, type RunDetails } from '../../actors/activation/activity.ts'
 import type { Runtime } from '../../actors/runtime.ts'
@@ -145,10 +145,9 @@ export class ActorView {
     const peers = live(driver)
     const nameOf = knownNames(driver)
     const here = new Set<string>(peers.map(({ peer }) => peer))
-    const { labels, keyId } = entry.options
+    const { labels } = entry.options
     const able = peers.filter(
-      ({ description: each }) =>
-        each.canHost && each.types.includes(type) && hasLabels(each.labels, labels) && hasKey(each, keyId),
+      ({ description: each }) => each.canHost && each.types.includes(type) && hasLabels(each.labels, labels),
     )
     const explained = explain({
       chain,

@@ -33,7 +33,6 @@ import type { ActorStatus, CopyStatus, GroupStatus, PeerRef } from '../../api/st
 import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import type { LibP2pNetwork } from '../../net/transport/index.ts'
-import { encryptionStatus } from '../../net/trust/encryption-key.ts'
 import { indexNotices } from './index-notices.ts'
 import { missingLinks } from './missing-links.ts'
 import { isUnfit, type PlacedActor, partsOf, placedActor, stateOf } from './placed-actor.ts'
@@ -65,7 +64,6 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
   const head = driver.head()
   const { rss, heapUsed } = process.memoryUsage()
   const shards = [...(registry?.shards.values() ?? [])].filter(isCounted)
-  const encryption = registry && encryptionStatus(registry)
   const rollOut = rollOutOf(live(driver))
   const archive = runtime.archiver.shown
   const migrations = (registry ? migrationsIn(registry) : []).filter(
@@ -88,7 +86,6 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
     registryReplicas: pointer?.replicas.length ?? 0,
     registrySafe: driver.registrySafe,
     admitted: driver.admitted,
-    ...(encryption && { encryption }),
     missingLinks: missingLinksOf(parts),
     relayedLinks: relayedLinks(driver.members()),
     unsoundCopies: unsoundCopiesOf(driver),
@@ -182,7 +179,6 @@ export function memberStatuses(driver: MeshDriver): MemberStatus[] {
       actors: livingIn(hosted.get(boot) ?? []),
       ...dutiesOf(peer, boot, description),
       ...(description.visitor && { visitor: true }),
-      ...(description.keyId !== undefined && { keyId: description.keyId }),
       sinceMs: Math.max(0, Math.round(now - since)),
     }),
   )

@@ -14,8 +14,6 @@ export interface DataDirectory extends Past {
   readonly secret: string
   /** The file with the members of the mesh, and its secrets. */
   readonly access: string
-  /** The file with the IDs of the encryption keys with which the peer was last admitted. */
-  readonly keyId: string
   readonly store: LogStore
   /** A restore into it was interrupted. */
   readonly wasRestoring: boolean
@@ -58,7 +56,6 @@ export async function openDataDirectory(
     identity: join(path, IDENTITY_FILE),
     secret: join(path, 'mesh.secret'),
     access: join(path, 'access.json'),
-    keyId: join(path, 'key.id'),
     store,
     wasRestoring,
     ...past,

@@ -15,7 +15,7 @@ export interface Finding {
   readonly text: string
 }
 
-const CHECKED_FILES = [PEER_FILE, 'access.json', 'key.id', 'listen.json']
+const CHECKED_FILES = [PEER_FILE, 'access.json', 'listen.json']
 
 /** Throws FILE_UNREADABLE. The content of the store is checked by the peer that has it open. */
 export async function findingsIn(path: string): Promise<readonly Finding[]> {

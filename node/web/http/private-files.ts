@@ -18,7 +18,7 @@ import { foldersAbove, isFile, isInside, isInstalled } from '../../actors/loader
 import { BadInputError } from '../../api/errors.ts'
 
 const PRIVATE_NAME = /^(\.env(\..*|rc)?|\.npmrc|.*\.(env|key|secret))$/i
-const VARIABLES = ['MESH_SECRET_FILE', 'MESH_ENCRYPTION_KEY_FILE', 'MESH_ARCHIVE']
+const VARIABLES = ['MESH_SECRET_FILE', 'MESH_ARCHIVE_KEY_FILE', 'MESH_ARCHIVE']
 
 const named = new Set<string>()
 

@@ -9,11 +9,11 @@ import { zstdCompressSync } from 'node:zlib'
 import Hypercore from 'hypercore'
 import Verifier from 'hypercore/lib/verifier.js'
 import { Catalog } from '../../../checkpoint/archive/catalog.ts'
+import { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import { MemoryObjects } from '../../../checkpoint/archive/object-store.ts'
 import { hashOf, PartStore } from '../../../checkpoint/archive/parts.ts'
 import { emptyLog, LogUpload } from '../../../checkpoint/archive/stored-log.ts'
 import type { CallTableData } from '../../../checkpoint/records/call-table.ts'
-import { Cipher } from '../../../checkpoint/records/cipher.ts'
 import {
   checkUser,
   decodeUser,
@@ -158,7 +158,7 @@ const blocks = [
 ]
 
 const cipher = new Cipher(new Uint8Array(32), (bytes) => new Uint8Array(bytes))
-const place = { what: 'sent', actor: life.actor } as const
+const label = 'timelines/1'
 
 /** The Ed25519 key whose seed is all zeros. */
 const publicKey = Buffer.from('3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29', 'hex')
@@ -214,7 +214,6 @@ const ofPeer = {
   at: 1,
   identity: none,
   secret: none,
-  keyId: 'k',
   pointer,
   ancestors: pointer?.lineage.ancestors,
   peers,
@@ -230,7 +229,7 @@ await segment.ingest(signed.slice(0, 1))
 const backup = await written((file) => writePeerBackup(file, ofPeer, undefined))
 
 const FIRST_MANIFEST = 'manifests/0000000001'
-const archive = new PartStore(new MemoryObjects(), '')
+const archive = new PartStore(new MemoryObjects(), '', undefined)
 const upload = new LogUpload(archive, emptyLog(log), true)
 await upload.add(blocks)
 await new Catalog(archive).commit(
@@ -249,7 +248,7 @@ const manifest = encode((await archive.getValue(FIRST_MANIFEST, (value) => value
 
 /** Without a key, anybody can give a manifest the right hash. */
 async function readManifest(content: Uint8Array): Promise<unknown> {
-  const store = new PartStore(new MemoryObjects(), '')
+  const store = new PartStore(new MemoryObjects(), '', undefined)
   const wrapped = Buffer.concat([Uint8Array.of(1), zstdCompressSync(content)])
   await store.objects.put(FIRST_MANIFEST, Buffer.concat([hashOf(wrapped), wrapped]))
   return reachOf(await Catalog.read(store))
@@ -284,11 +283,11 @@ export const stored: Targets = {
     check: checkValue,
   }),
   ciphertexts: target({
-    seeds: [cipher.encrypt(place, none)],
+    seeds: [cipher.encrypt(label, none)],
     share: 10,
     refusal: Error,
-    read: (bytes) => cipher.decrypt(place, bytes),
-    check: (_text, bytes) => deepStrictEqual(bytes, cipher.encrypt(place, none)),
+    read: (bytes) => cipher.decrypt(label, bytes),
+    check: (_text, bytes) => deepStrictEqual(bytes, cipher.encrypt(label, none)),
   }),
   proofs: target({
     seeds: proofs,

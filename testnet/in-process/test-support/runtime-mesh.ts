@@ -16,7 +16,6 @@ import type { CommandResult, JournalEntry, RegistryState } from '../../../mesh/r
 import type { MeshSettings } from '../../../mesh/settings.ts'
 import { Runtime, type RuntimeInit } from '../../../node/actors/runtime.ts'
 import type { MeshDriver } from '../../../node/driver/driver.ts'
-import { describeKeys } from '../../../node/net/trust/encryption-key.ts'
 import { sleep } from '../../../node/ports/timing.ts'
 import { SimMesh, type SimPeer } from '../mesh.ts'
 import { ExactClock } from './clocks.ts'
@@ -40,7 +39,7 @@ export interface RuntimeNode {
 
 export type NodeInit = Pick<
   RuntimeInit,
-  'limits' | 'events' | 'logger' | 'heapUsed' | 'jobs' | 'rows' | 'archivedJournals' | 'ciphers'
+  'limits' | 'events' | 'logger' | 'heapUsed' | 'jobs' | 'rows' | 'archivedJournals'
 >
 
 /** Makes a mesh without peers that ends with its test. The test fails if a peer has failed. */
@@ -67,7 +66,6 @@ export class RuntimeMesh extends SimMesh {
       onStart: (peer) => this.#started(peer),
       describe: (id) => ({
         types: this.node(id).runtime.types,
-        ...describeKeys(this.#given.get(id)!.ciphers ?? []),
       }),
       capabilities: (id) => this.node(id).runtime.capabilities,
     })

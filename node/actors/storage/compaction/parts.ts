@@ -2,7 +2,6 @@
 // either asks the activation to do it, or locks a name that has none.
 
 import type { ActorLog, Slicing } from '../../../../checkpoint/records/actor-log.ts'
-import type { Keyring } from '../../../../checkpoint/records/keyring.ts'
 import type { Link } from '../../../../checkpoint/records/links.ts'
 import type { ActorKey, BootId, LogKey } from '../../../../mesh/ids.ts'
 import type { Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
@@ -57,7 +56,6 @@ export interface CompactionParts {
   readonly clock: Clock
   readonly reader: JournalReader
   readonly journals: JournalWriter
-  readonly cipher: Keyring | undefined
   readonly limits: RuntimeLimits
   readonly slicing: Slicing
   readonly residents: StoredNames

@@ -4,7 +4,6 @@
 import { NO_PATCH } from '../../../../checkpoint/records/codec.ts'
 import type { Link } from '../../../../checkpoint/records/links.ts'
 import { type EncodedRecord, encodeDelta, upkeepNote } from '../../../../checkpoint/records/records.ts'
-import { cipherFor } from '../../messages/encryption.ts'
 import { deltasAfter } from '../read/restore.ts'
 import type { CompactionParts, Rewritten, StoredName } from './parts.ts'
 
@@ -19,21 +18,19 @@ export async function restateSleeper(
 ): Promise<Rewritten | undefined> {
   const { journals, mesh } = parts
   const { incarnation } = last!
-  const cipher = cipherFor(shard, parts.cipher)
   const side = journals.side(shard.options.class)
   if (side.baseOf(actor, kept) === undefined) return undefined
   const place = [journals.ordinalOf(written!.journal)!, written!.blocks.at(-1)!] as const
-  const read = await deltasAfter(parts, { actor, incarnation }, written!, kept, cipher)
+  const read = await deltasAfter(parts, { actor, incarnation }, written!, kept)
   if (!read?.tags?.wakeAt) return undefined // At 0 it may have sends [pause-splits-no-work].
   const { tally: _, changedAt = place, ...tags } = read.tags
   const life = { incarnation, epoch: shard.epoch, sequence: written!.sequence + 1 }
   const head = { actor, ...life, kind: 'delta' } as const
-  const text = encodeDelta({ patches: NO_PATCH, calls: [], taskQueue: [], restated: read.deltas })
-  void mesh.background.spend('compaction', 0, text.length) // The next names wait for it.
+  const body = encodeDelta({ patches: NO_PATCH, calls: [], taskQueue: [], restated: read.deltas })
+  void mesh.background.spend('compaction', 0, body.length) // The next names wait for it.
 
   const link = await side.writeOnce((): EncodedRecord | undefined => {
     const base = side.baseOf(actor, kept)
-    const body = cipher?.encrypt({ what: 'record', ...head }, text) ?? text // [record-uses-current-key]
     return base && { head, body, note: upkeepNote('snapshot'), tags: { ...tags, changedAt, base } }
   })
   const { wakeAt, absence, endedAt, isHalted, hasWorkflows } = read.tags

@@ -163,7 +163,7 @@ export class PastLogs {
   }
 
   async #journalsAt(host: PeerId, key: LogKey | null): Promise<readonly RetainedCopy[]> {
-    const parts = new PartStore(new HostObjects(this.#mesh, host), '')
+    const parts = new PartStore(new HostObjects(this.#mesh, host), '', undefined)
     const copies: RetainedCopy[] = []
     for (let below = Number.MAX_SAFE_INTEGER; ; below = copies.at(-1)!.ordinal) {
       const logs = await askHost(this.#mesh, host, RETAINED, { below, key })

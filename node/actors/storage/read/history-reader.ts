@@ -10,7 +10,6 @@
 
 import { isError } from '../../../../checkpoint/realms.ts'
 import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
-import type { Keyring } from '../../../../checkpoint/records/keyring.ts'
 import { linksOf } from '../../../../checkpoint/records/links.ts'
 import type { Base } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
@@ -29,7 +28,6 @@ import type { ActorHistory, HistoryKind, HistoryOptions, HistoryRecord } from '.
 import { type MeshHandle, SilentPeer } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { sleep } from '../../../ports/timing.ts'
-import { cipherFor } from '../../messages/encryption.ts'
 import { textOf } from '../../messages/remote-error.ts'
 import type { ActorEntry } from '../../type/actor-entry.ts'
 import { LENGTH } from '../inventory/journal-requests.ts'
@@ -61,7 +59,6 @@ export interface HistoryReaderInit {
   readonly reader: JournalReader
   readonly copies: JournalCopies
   readonly acknowledged: (journal: LogKey) => number | undefined
-  readonly cipher: Keyring | undefined
   readonly clock: Clock
   /** Lets other work run between two slices of a replay. */
   readonly pause: () => Promise<void>
@@ -95,11 +92,10 @@ export class HistoryReader {
     const before = wholeNumber('before', options.before ?? NO_BOUND, NO_BOUND)
     const behind = await this.#catchUp()
     const { found, unreadable, search } = await this.#read(entry, before, limit + 1)
-    const isHidden = entry.options.keyId !== undefined
     const page = found.slice(0, limit)
     const restorable = await this.#restorable(entry, page, search)
     const records = page.flatMap((line) =>
-      recordsOf({ ...line, at: this.#timeOf(line.at) }, isHidden, restorable.get(line.sequence)!),
+      recordsOf({ ...line, at: this.#timeOf(line.at) }, restorable.get(line.sequence)!),
     )
     return {
       records,
@@ -138,7 +134,6 @@ export class HistoryReader {
     entry: ActorEntry,
     makeRef: MakeRef,
   ): Promise<RecordedState & { readonly doubts: readonly string[] }> {
-    this.#cipherOf(entry) // before anything is read in vain
     const behind = await this.#catchUp()
     // If a segment cannot be read, a search of the others may still find an older state. It also reports why.
     const lookedUp = await this.#lookUp(entry, makeRef).catch(() => undefined)
@@ -178,12 +173,7 @@ export class HistoryReader {
     const isCurrent = mesh.registry!.shards.of(actor)?.segments === shard.segments
     if (newest?.incarnation !== incarnation || !isCurrent) return undefined
     const blocks = await reader.read(linksOf(newest))
-    const work = replaying(
-      { actor, incarnation, epoch: newest.epoch },
-      blocks,
-      makeRef,
-      this.#cipherOf(entry),
-    )
+    const work = replaying({ actor, incarnation, epoch: newest.epoch }, blocks, makeRef)
     const { state, version, fields, taskQueue, init, sequence: record } = (await inSlices(work, pause))!
     const { at } = headerOf(blocks.at(-1)!).get(actor)![0]!
     return { state, version, fields, taskQueue, init, record, at: this.#timeOf(at), doubts }
@@ -197,10 +187,9 @@ export class HistoryReader {
   ): Promise<RecordedState | undefined> {
     const { epoch, sequence: record, at } = line
     const life = { actor: entry.key, incarnation: entry.incarnation, epoch }
-    const cipher = this.#cipherOf(entry)
     try {
       const blocks = (await this.#chainUpTo(entry, line, search)) ?? []
-      const restored = await inSlices(replaying(life, blocks, makeRef, cipher, record), this.#init.pause)
+      const restored = await inSlices(replaying(life, blocks, makeRef, record), this.#init.pause)
       if (restored?.sequence !== record) return undefined
       const { state, version, fields, taskQueue, init } = restored
       return { state, version, fields, taskQueue, init, record, at: this.#timeOf(at) }
@@ -283,14 +272,6 @@ export class HistoryReader {
 
   #timeOf(stamp: number): number {
     return timeOf(this.#init.mesh.registry!.clockSteps, stamp)
-  }
-
-  #cipherOf(entry: ActorEntry): Keyring | undefined {
-    try {
-      return cipherFor(entry, this.#init.cipher)
-    } catch (error) {
-      throw new BadInputError(textOf(error))
-    }
   }
 
   /** The records in all sources. */
@@ -435,12 +416,12 @@ function wholeNumber(name: string, value: number, most: number): number {
 }
 
 /** The record, after the changes that it contains and that have no record of their own. */
-function recordsOf(line: HistoryLine, isHidden: boolean, restorable: boolean): readonly HistoryRecord[] {
+function recordsOf(line: HistoryLine, restorable: boolean): readonly HistoryRecord[] {
   const { sequence, epoch, kind, at, bytes, folded } = line
   const common = { epoch, at: at === 0 ? undefined : at }
   const own = {
     ...common,
-    ...originOf(line.method, line.caller, kind === 'delta' ? (isHidden ? 'encrypted' : 'taskQueue') : kind),
+    ...originOf(line.method, line.caller, kind === 'delta' ? 'taskQueue' : kind),
     record: sequence,
     bytes,
     whole: kind !== 'delta',

@@ -4,7 +4,6 @@ import { describe, expect, test, vi } from 'vitest'
 import { MemoryObjects } from '../../../../checkpoint/archive/object-store.ts'
 import { PartStore } from '../../../../checkpoint/archive/parts.ts'
 import { emptyLog, LogUpload, type NameBlocks, StoredLog } from '../../../../checkpoint/archive/stored-log.ts'
-import { Cipher } from '../../../../checkpoint/records/cipher.ts'
 import { actorKey, peerId } from '../../../../mesh/ids.ts'
 import { type NodeInit, runtimeMesh } from '../../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../../api/actor.ts'
@@ -33,7 +32,7 @@ class Spoiling extends Account {
 async function stage(names: string, init: NodeInit = {}) {
   const mesh = runtimeMesh()
   const objects = new MemoryObjects()
-  const parts = new PartStore(objects, '')
+  const parts = new PartStore(objects, '', undefined)
   const archived: { ordinal: number; entry: StoredLog['entry'] }[] = []
   const archivedJournals = vi.fn<ArchivedJournals>(async () =>
     archived.map(({ ordinal, entry }) => ({ ordinal, log: new StoredLog(parts, entry) })),
@@ -84,21 +83,19 @@ async function stage(names: string, init: NodeInit = {}) {
 
 describe('after a bad release is rolled back, its actors can be rewound', () => {
   const NAMES = Array.from({ length: 20 }, (_, n) => `${n}`)
-  const ciphers = [new Cipher(new Uint8Array(32).fill(7))]
 
   test.each([
-    ['one peer', 'a', 'leave', {}],
-    ['one peer that is killed', 'a', 'kill', {}],
-    ['three peers', 'abc', 'leave', {}],
-    ['three peers that are killed', 'abc', 'kill', {}],
-    ['three encrypted peers', 'abc', 'leave', { ciphers }],
-  ] as const)('%s', async (_, names, how, init) => {
-    const { mesh, account, pay, centsAt, settle } = await stage(names, init)
+    ['one peer', 'a', 'leave'],
+    ['one peer that is killed', 'a', 'kill'],
+    ['three peers', 'abc', 'leave'],
+    ['three peers that are killed', 'abc', 'kill'],
+  ] as const)('%s', async (_, names, how) => {
+    const { mesh, account, pay, centsAt, settle } = await stage(names)
     const deploy = async (type: typeof Account): Promise<void> => {
       for (const name of names) {
         if (how === 'leave') await mesh.await(mesh.node(name).peer.leave())
         mesh.crash(name)
-        await mesh.add(name, [type], init)
+        await mesh.add(name, [type])
       }
     }
     for (const name of NAMES) await pay(500, name)
@@ -111,8 +108,7 @@ describe('after a bad release is rolled back, its actors can be rewound', () => 
       expect(await pay(0, name)).toBe(1)
       const { records, missing, unreadable } = await mesh.await(account(name).history())
       expect({ missing, unreadable }).toEqual({ missing: [], unreadable: [] })
-      const kind = 'ciphers' in init ? 'encrypted' : 'call'
-      expect(records.find(({ record }) => record === 2)).toMatchObject({ kind, restorable: true })
+      expect(records.find(({ record }) => record === 2)).toMatchObject({ kind: 'call', restorable: true })
       expect(await centsAt(2, name)).toBe(500)
       await mesh.await(account(name).rewind({ record: 2 }))
       expect(await pay(0, name)).toBe(500)

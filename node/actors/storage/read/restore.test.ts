@@ -111,7 +111,7 @@ class Stage {
     old.underWay = []
     this.#isCompacting = true
     const read = async (last: Link, kept: Link) => {
-      const found = await deltasAfter(this.services, identity, last, kept, undefined)
+      const found = await deltasAfter(this.services, identity, last, kept)
       await this.#reading.promise
       return found!.deltas
     }
@@ -147,7 +147,7 @@ class Stage {
     const written = (await newestOf(this.services.reader, identity.actor, [...this.journals.values()], {
       losses,
     }))!
-    return { ...(await restore(this.services, identity.actor, written, undefined)), written }
+    return { ...(await restore(this.services, identity.actor, written)), written }
   }
 
   #open(ordinal: number): Journal {
@@ -198,9 +198,9 @@ test('[base-is-acknowledged] [base-is-in-last-link] at any moment, the journals 
         expect(list.length).toBeGreaterThanOrEqual(stage.answered)
         const { written, durable, sequence } = stage.log
         if (durable === sequence)
-          expect(
-            listIn(await restore(stage.services, identity.actor, { ...written!, ...identity }, undefined)),
-          ).toEqual(listIn(stage.log))
+          expect(listIn(await restore(stage.services, identity.actor, { ...written!, ...identity }))).toEqual(
+            listIn(stage.log),
+          )
       }
     }),
     { numRuns: 150 },

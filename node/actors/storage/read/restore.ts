@@ -7,7 +7,6 @@
 
 import type { Slicing } from '../../../../checkpoint/records/actor-log.ts'
 import type { Trace } from '../../../../checkpoint/records/journal-inventory.ts'
-import type { Keyring } from '../../../../checkpoint/records/keyring.ts'
 import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
 import type { ActorIdentity } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
@@ -147,16 +146,12 @@ export async function restore(
   { reader, makeRef, slicing }: RestoringServices,
   actor: ActorKey,
   last: Link & Pick<ActorIdentity, 'incarnation'>,
-  cipher: Keyring | undefined,
   isScan = false,
 ): Promise<Replayed> {
   const { journal, incarnation, epoch, sequence } = last
   const cached = reader.records.get(actor, last)
   const blocks = cached ?? (await reader.read(linksOf(last)))
-  const restored = await inSlices(
-    replaying({ actor, incarnation, epoch }, blocks, makeRef, cipher),
-    slicing.pause,
-  )
+  const restored = await inSlices(replaying({ actor, incarnation, epoch }, blocks, makeRef), slicing.pause)
   if (restored?.sequence !== sequence)
     throw new Error(`record ${sequence} of ${actor} is not where it should be in ${journal}`)
   if (cached === undefined && !isScan) reader.records.read(actor, last, blocks)
@@ -169,13 +164,9 @@ export async function deltasAfter(
   identity: ActorIdentity,
   last: Link,
   kept: Link,
-  cipher: Keyring | undefined,
 ) {
   const blocks = await reader.read(linksOf(last, kept))
   const range = { after: kept.sequence, upTo: last.sequence }
-  const read = (await inSlices(
-    restating({ ...identity, epoch: last.epoch }, blocks, cipher, range),
-    slicing.pause,
-  ))!
+  const read = (await inSlices(restating({ ...identity, epoch: last.epoch }, blocks, range), slicing.pause))!
   return read.deltas.reduce((sum, [, text]) => sum + text.length, 0) > MOST_RESTATED_BYTES ? undefined : read
 }

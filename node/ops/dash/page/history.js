@@ -20,7 +20,6 @@ const WORDS = {
     ['prepare', 'abort', 'delivered'].includes(method) ? undefined : `${method}() in a transaction`,
   rewind: (record) => `rewound to ${record}`,
   restore: () => 'restored from a backup',
-  encrypted: () => 'encrypted change',
 }
 
 export function History({ mesh, history: { value, error }, ...actor }) {
