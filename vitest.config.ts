@@ -1,5 +1,5 @@
-// `npm run test:long` runs the projects whose names begin with "long", and `npm test` the others. `npx vitest run <file>`
-// runs a file of either.
+// The first word of a project's name says which script runs it: `npm test` runs "short", `npm run test:long` "long", and
+// `npm run test:integrations` "integration". `npx vitest run <file>` runs a file of any project.
 
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
@@ -30,7 +30,6 @@ const LONG_SIDE_BY_SIDE = [
   'node/actors/activation/exactly-once.test.ts',
   'cli/bad-input.test.ts',
   'testnet/in-process/{finishing,many-workflows,reruns,transaction-crashes}.test.ts',
-  'test/better-auth/{adapter,crashes,suites}.test.ts',
   'test/fuzz/*.test.ts',
   'test/{package,snippets}.test.ts',
 ]
@@ -39,7 +38,7 @@ const LONG_SIDE_BY_SIDE = [
 const LONG_MESHES = [
   'cli/{archive,check,dev,node-http,process,rescue,self-restore,servers}.test.ts',
   'cli/{actors/migrate,actors/restore,members/members,testnet/*}.test.ts',
-  'examples/{basket,chat,examples,starter,tracker,tutorial,workflows}.test.ts',
+  'examples/{basket,examples}.test.ts',
   'node/**/*.real.test.ts',
   'node/attach/*.test.ts',
   'node/adapters/{process-peer,next/runtime}.test.ts',
@@ -56,8 +55,6 @@ const ALONE = [
   'testnet/twenty-peers.test.ts',
   'testnet/large-state.test.ts',
   'test/releases/rolling.test.ts',
-  'examples/postgres-table.test.ts',
-  'test/better-auth/kill.test.ts',
   'test/bulk/bulk.test.ts',
   'bench/scenarios/scenarios.test.ts',
   'testnet/chaos/**/*.test.ts',
@@ -67,8 +64,15 @@ const ALONE = [
 /** In a context of its own, as apps may test theirs. */
 const IN_CONTEXT = ['node/peer/other-realm.test.ts']
 
-/** The makers' suite among them takes `describe` and `expect` from the globals. */
-const LANGGRAPH = ['node/adapters/langgraph/{saver,validation}.test.ts']
+/** The adapters and the example projects, which use only the public API. They run each week, and before a release. */
+const INTEGRATIONS = [
+  'test/better-auth/*.test.ts',
+  'node/adapters/langgraph/{saver,saver.real,validation}.test.ts',
+  'examples/{chat,postgres-table,starter,tracker,tutorial,workflows}.test.ts',
+]
+
+/** Suites that other projects publish for their adapters. They are not counted among our tests. */
+const FOREIGN_SUITES = ['test/better-auth/suites.test.ts', 'node/adapters/langgraph/validation.test.ts']
 
 /** Replaces modules, which files that share a process have loaded already. */
 const WITH_MOCKS = ['checkpoint/store/{windows,write-ahead-file}.test.ts']
@@ -93,49 +97,50 @@ const smallMeshes = { maxWorkers: 3, sequence: { groupOrder: 1 } }
 
 const projects: ProjectConfig[] = [
   {
-    name: 'side by side',
+    name: 'short, side by side',
     include: SIDE_BY_SIDE,
-    exclude: [...LONG_SIDE_BY_SIDE, ...WITH_MOCKS, ...ALONE],
+    exclude: [...LONG_SIDE_BY_SIDE, ...WITH_MOCKS, ...ALONE, ...INTEGRATIONS],
     ...sideBySide,
     ...native,
   },
   {
-    name: 'with mocks',
+    name: 'short, with mocks',
     include: WITH_MOCKS,
     maxWorkers: availableParallelism(),
     sequence: { groupOrder: 0 },
   },
   {
-    name: 'small meshes',
+    name: 'short, small meshes',
     include: ['{node,cli,testnet,examples,bench}/**/*.test.ts'],
     exclude: [
       ...SIDE_BY_SIDE,
       ...LONG_MESHES,
       ...ALONE,
       ...IN_CONTEXT,
-      ...LANGGRAPH,
+      ...INTEGRATIONS,
       ...OF_PROJECTS,
       '**/node_modules/**',
     ],
     ...smallMeshes,
   },
   {
-    name: 'in a context',
+    name: 'short, in a context',
     include: IN_CONTEXT,
     pool: 'vmThreads',
     maxWorkers: 1,
     sequence: { groupOrder: 3 },
   },
   { name: 'long, side by side', include: LONG_SIDE_BY_SIDE, ...sideBySide, ...native },
-  { name: 'long, LangGraph', include: LANGGRAPH, globals: true, ...sideBySide },
-  { name: 'long, small meshes', include: LONG_MESHES, ...smallMeshes },
+  { name: 'long, small meshes', include: LONG_MESHES, exclude: INTEGRATIONS, ...smallMeshes },
   { name: 'long, alone', include: ALONE, maxWorkers: 1, sequence: { groupOrder: 2 } },
+  // LangGraph's suite takes `describe` and `expect` from the globals.
+  { name: 'integration', include: INTEGRATIONS, globals: true, maxWorkers: 2, sequence: { groupOrder: 4 } },
 ]
 
 export default defineConfig({
   resolve: { tsconfigPaths: true }, // Examples import the package by its name.
   test: {
-    reporters: ['default', new CountReporter()],
+    reporters: ['default', new CountReporter(FOREIGN_SUITES)],
     pool: 'forks',
     setupFiles: ['test/property-seed.ts'],
     sequence: { sequencer: LongestFirst },
