@@ -1,7 +1,7 @@
 // The head's background work. All of it follows from the committed registry and the view, so a new head finds
 // everything that it needs. It recovers lost boots, gives owners to shards without one, moves shards to better ones,
-// keeps journals and the registry on enough replicas, retires unneeded journals, forgets peers
-// that stay away, and passes the head to a stable peer with a lower ID.
+// keeps journals and the registry on enough replicas, retires unneeded journals, forgets peers that stay away, and
+// passes the head to a stable peer with a lower ID.
 
 import { type ActorKey, type BootId, compareIds, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
 import type { Force, LogMessage } from '../messages.ts'

@@ -10,8 +10,7 @@
 // - [vacant-shard-holds-nothing] A dedicated shard without an actor holds no resources. It reserves them again before an
 //   actor starts in it.
 
-import type { ClassOptions } from '../capabilities.ts'
-import { capabilityAt, type TypeEntry } from '../capabilities.ts'
+import { type ClassOptions, capabilityAt, type TypeEntry } from '../capabilities.ts'
 import { type ActorKey, type BootId, compareIds, isHashed, peerOfBoot, typeOfActor } from '../ids.ts'
 import { erasable } from './erasure.ts'
 import { forget } from './forgotten.ts'

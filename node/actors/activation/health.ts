@@ -36,6 +36,6 @@ export const clipped = (cause: string): string =>
 
 export const forgiven = (health: Health): Health => ({ ...health, failures: 0, haltedBy: '' })
 
-/** [bug-halts-one-actor] */
+/** What peers show of an actor that a bug of the runtime has halted [bug-halts-one-actor]. */
 export const haltedByBug = (key: ActorKey, peer: string): string =>
   `it is halted by a bug in actor-mesh. Please report the error in the log of ${peer}. Its state is kept: "mesh actors restart ${key}" tries again, and so does a restart of that peer`

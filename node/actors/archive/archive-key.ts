@@ -1,7 +1,8 @@
 // The key of an archive or a backup file: reads the option, and keeps a peer from doing without a key by mistake.
 //
 // - [no-plain-copy-by-accident] While any member has a key for its archive, a peer without a key writes no archive and no
-//   backup, and restores no actors from one. The archive cannot ensure that: a bucket that wants to read has only to look empty.
+//   backup, and restores no actors from one. [one-key-per-address] is not enough: a hostile store could pretend to be
+//   empty, and the peer would begin a plain archive there.
 
 import { CIPHER_KEY_BYTES, Cipher } from '../../../checkpoint/archive/cipher.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
