@@ -110,7 +110,7 @@ test('a restore says which moment it got, and its advice for taking the archive 
   expect(late.out).toMatch(new RegExp(`That is .+ before ${soon}`))
   expect(late.out).toContain(`--actors <module> --archive ${archive}\n`)
   const asJson = await cli(['restore', archive, '--json', '--data-dir', tempDir()], { isTty: true })
-  expect(JSON.parse(asJson.out)).toMatchObject({ kind: 'mesh', actors: 1 })
+  expect(JSON.parse(asJson.out)).toMatchObject({ actors: 1 })
 
   const { node, mesh } = await start({ archive, dataDir })
   expect(await node.actor(Counter, 'a').add()).toBe(2)
@@ -211,8 +211,6 @@ test('a mesh without an archive says so calmly', async () => {
 })
 
 test.each([
-  [['restore', 'a.backup', 'Counter/a', '--at', '5m'], 'mesh actors restore Counter/a --at'],
-  [['restore', 'a.backup', 'Counter/a', '--take-over'], 'for a whole mesh'],
   [['restore', 'a.backup', '--at', 'yesterday'], 'is not a time'],
   [['archive', 'verify', '--key-file', 'key'], 'uses its own key'],
 ])('%j is refused with advice', async (argv, advice) => {

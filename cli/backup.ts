@@ -3,49 +3,26 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { keyOf } from './helpers/archive-text.ts'
-import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
+import { argument, type CommandSpec } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
-
-interface Options extends CommonOptions {
-  readonly peer: boolean
-}
 
 export const backupCommand: CommandSpec = {
   usage: 'backup <file>',
   summary: 'Write a backup of the whole mesh, while it runs.',
   details:
-    'Any peer can do it. The file has every actor with its alarms and sends, and the key-value store. It is encrypted with the key of the peer\'s archive, or with --key-file. The secret of the mesh and the identities of its peers are not in it. "mesh restore" makes a new mesh from it, or gives one actor its state back.',
+    'Any peer can do it. The file has every actor with its alarms and sends, and the key-value store. It is encrypted with the key of the peer\'s archive, or with --key-file. The secret of the mesh and the identities of its peers are not in it. "mesh restore" makes a new mesh from it, and "mesh actors restore --source" gives some actors their states back.',
   destroys: true,
   options: (command) => {
     command.option(
       '--key-file <file>',
       'a file with the key that encrypts the backup (default: that of the archive)',
     )
-    command.option(
-      '--peer',
-      'only the identity of this peer, the secret of the mesh, and the addresses of the others, which have its data',
-      false,
-    )
   },
   async run(run) {
     const file = resolve(run.io.cwd, argument(run, 0))
-    const { dataDir, peer } = run.options<Options>()
+    const { dataDir } = run.options()
     const key = keyOf(run)
     if (existsSync(file)) await confirm(run, `overwrites ${file}`)
-    if (peer) {
-      const client = run.services.control(dataDir)
-      await client.send('POST /v1/backup-peer', { file, ...key })
-      const isAlone = (await client.send('GET /v1/status')).members === 1
-      run.print({ file }, () =>
-        [
-          `${file} has this peer's identity and the secret of the mesh. Treat it like a password\n`,
-          isAlone
-            ? 'It has no actors, and no other peer has them either: run "mesh backup <file>" as well\n'
-            : '',
-        ].join(''),
-      )
-      return undefined
-    }
     const backup = await run.services.control(dataDir).send('POST /v1/backup', { file, ...key })
     const { actors, bytes, at } = backup
     run.print(backup, () => `${file}: ${actors} actors as of ${new Date(at).toISOString()}, ${bytes} bytes\n`)

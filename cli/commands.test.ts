@@ -183,8 +183,6 @@ test('the options of restart and delete reach the node', async () => {
 
 test.each([
   ['actors', 'delete', 'A/a'],
-  ['actors', 'restore', 'A/a', '3'],
-  ['restore', 'a.backup', 'A/a'],
   ['backup', import.meta.filename],
   ['members', 'expel', 'shop-2'],
   ['kv', 'delete', 'key'],
@@ -205,7 +203,7 @@ test.each([
   },
 )
 
-test('a rewind to a time shows its plan before it asks, and then goes to the same moment', async () => {
+test('a restore to a time shows its plan before it asks, and then goes to the same moment', async () => {
   const node = await fakeNode()
   const argv = ['actors', 'restore', 'Counter', '--at', '1970-01-01T00:00:05Z', '--from-name', 'a']
   const { out, err } = await cli(argv, { node, isInteractive: true, input: 'y' })
@@ -216,12 +214,12 @@ test('a rewind to a time shows its plan before it asks, and then goes to the sam
     { at: 1000, gte: 'a' },
   ])
   expect((await cli(['actors', 'restore', 'Counter'], { node })).err).toContain('--at 15m')
-  expect((await cli(['actors', 'restore', 'Counter/a', '3', '--dry-run', '-y'], { node })).err).toContain(
-    'either a record',
-  )
+  expect(
+    (await cli(['actors', 'restore', 'Counter/a', '--record', '3', '--at', '1m'], { node })).err,
+  ).toContain('--record is for one actor')
 })
 
-test('history, rewind and terminate', async () => {
+test('history, a restore to a record, and terminate', async () => {
   const node = await fakeNode()
   const { out } = await cli(['actors', 'history', 'Counter/a', '--limit', '7', '--before', '9'], { node })
   expect(out.split('\n').map((line) => line.replaceAll(/ +/g, ' '))).toEqual([
@@ -235,14 +233,14 @@ test('history, rewind and terminate', async () => {
   expect(JSON.parse((await cli(['actors', 'history', 'Counter/a', '--json'], { node })).out)).toMatchObject({
     records: [{ record: 8 }, { record: 7 }],
   })
-  expect((await cli(['actors', 'restore', 'Counter/a', '8', '-y'], { node })).out).toBe(
-    'Counter/a has its state of record 8 again, as record 9\n',
+  expect((await cli(['actors', 'restore', 'Counter/a', '--record', '8', '-y'], { node })).out).toContain(
+    '1 changed: a',
   )
   await cli(['workflows', 'terminate', 'Counter/a', 'w', '-y'], { node })
   expect(node.asked).toEqual([
     'history Counter/a {"limit":7,"before":9}',
     'history Counter/a {"limit":50}',
-    'rewind Counter/a 8',
+    'restore Counter {"record":8,"name":"a"}',
     'terminate Counter/a w',
   ])
 })
@@ -335,18 +333,11 @@ test('backup, and one actor restored from it', async () => {
   expect((await cli(['backup', 'a.backup'], { node, cwd: '/backups' })).out).toBe(
     '/backups/a.backup: 2 actors as of 1970-01-01T00:00:00.000Z, 1000 bytes\n',
   )
-  expect((await cli(['restore', 'a.backup', 'Counter/a', '-y'], { node, cwd: '/backups' })).out).toBe(
-    'Counter/a has its state from /backups/a.backup again\n',
-  )
-  const ofPeer = () => cli(['backup', '--peer', 'a.peer'], { node, cwd: '/backups' })
-  expect((await ofPeer()).out).not.toContain('as well')
+  await cli(['actors', 'restore', 'Counter/a', '--source', 'a.backup', '-y'], { node, cwd: '/backups' })
   expect(node.asked).toEqual([
     'backup /backups/a.backup',
-    'restore /backups/a.backup Counter/a',
-    'backup of this peer /backups/a.peer',
+    'restore Counter {"name":"a","source":{"url":"/backups/a.backup"}}',
   ])
-  node.currentStatus = { ...node.currentStatus, members: 1 }
-  expect((await ofPeer()).out).toContain('run "mesh backup <file>" as well')
 })
 
 test.each([
@@ -361,8 +352,7 @@ test.each([
   ['actors', 'delete', 'A/a'],
   ['actors', 'history', 'A/a'],
   ['backup', 'a.backup'],
-  ['actors', 'restore', 'A/a', '3'],
-  ['restore', 'a.backup', 'A/a'],
+  ['actors', 'restore', 'A/a', '--record', '3'],
   ['workflows', 'terminate', 'A/a', 'w'],
   ['rescue'],
   ['rescue', 'shop-2'],
@@ -387,8 +377,8 @@ test.each([
   [['call', 'A/a', 'm', '{n: 1}'], 'is not valid JSON'],
   [['call', 'A/a', 'm', '--timeout', 'soon'], 'not a duration'],
   [['actors', 'delete', 'A/'], 'write <type>/<name>'],
-  [['actors', 'restore', 'A/a', '0'], 'is not a record'],
-  [['restore', 'a.backup', 'a'], 'write <type>/<name>'],
+  [['actors', 'restore', 'A/a', '--record', '0'], 'is not a record'],
+  [['restore', 'a.backup', 'A/a'], 'too many arguments'],
   [['actors', 'history', 'A/a', '--limit', 'all'], 'is not a limit'],
   [['node', '--labels', 'zone'], 'not name=value'],
   [['node', '--listen', 'here'], 'not host:port'],

@@ -1,4 +1,4 @@
-// `mesh restore`: brings back a moment of an archive, what a backup has, or one actor of it.
+// `mesh restore`: makes a new mesh from a moment of an archive, or from a backup file.
 
 import { statSync } from 'node:fs'
 import { checkAddress } from '../checkpoint/archive/address.ts'
@@ -6,12 +6,11 @@ import type { RestoreOutcome } from '../node/api/node.ts'
 import { restoreBackup } from '../node/on-demand.ts'
 import { quote } from '../node/peer/shell-quote.ts'
 import { gapText, iso, type KeyOptions, keyOf, sourceOf, withProgress } from './helpers/archive-text.ts'
-import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
-import { confirm } from './helpers/confirm.ts'
+import { argument, type CommandSpec, type Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { count, duration, wrap } from './helpers/output.ts'
-import { parseActor, parseCount, parseTime } from './helpers/parse.ts'
+import { parseCount, parseTime } from './helpers/parse.ts'
 
 interface Options extends KeyOptions {
   readonly at?: number
@@ -20,14 +19,11 @@ interface Options extends KeyOptions {
 }
 
 export const restoreCommand: CommandSpec = {
-  usage: 'restore <backup> [actor]',
-  summary: 'Restore a mesh from its archive or a backup, or one actor.',
-  details: `"mesh restore <backup>" fills an empty --data-dir. <backup> is a backup file, or the address of an archive: a directory, or s3://bucket/prefix. The result is the first peer of a new mesh. A backup of a peer (mesh backup --peer) becomes that peer again.
+  usage: 'restore <backup>',
+  summary: 'Make a new mesh from an archive or a backup file.',
+  details: `It fills an empty --data-dir, which is then the first peer of that mesh. <backup> is a backup file, or the address of an archive: a directory, or s3://bucket/prefix.
 
-"mesh restore <backup> <actor>" gives one actor of the running mesh the state that it has in the backup.
-
-<actor> is <type>/<name>. Its state is written as a new record, and calls that were answered stay answered.`,
-  destroys: true,
+"mesh actors restore" takes some actors of a running mesh back instead.`,
   options: (command) => {
     command
       .option(
@@ -48,28 +44,13 @@ export const restoreCommand: CommandSpec = {
         'a file with the key of the backup; it shows that nobody has changed the backup',
       )
   },
-  async run(run) {
-    const actor = run.args[1]
-    if (typeof actor !== 'string') return restoreAll(run)
-    const { at, timeline, takeOver, keyFile } = run.options<Options>()
-    if (at !== undefined)
-      throw new UsageError(
-        `to take one actor back to a time, use "mesh actors restore ${quote(actor)} --at <time>"`,
-      )
-    if (timeline !== undefined || takeOver)
-      throw new UsageError('--timeline and --take-over are for a whole mesh. Leave them out, or the actor')
-    if (keyFile !== undefined)
-      throw new UsageError(
-        `with another key than that of the running node, use "mesh actors restore ${quote(actor)} --source <backup> --key-file <file>"`,
-      )
-    return restoreActor(run, actor)
-  },
+  run: restore,
 }
 
 /** How far the clocks of the former hosts may have been ahead of this one. */
 const SKEW_MS = 60_000
 
-async function restoreAll(run: Run): Promise<undefined> {
+async function restore(run: Run): Promise<undefined> {
   const options = run.options<Options>()
   const { dataDir, at, timeline, takeOver, json } = options
   // With a wrong time zone, the restore would bring back just what it was meant to undo.
@@ -94,8 +75,6 @@ function restoredText(restored: RestoreOutcome, address: string, options: Option
   const { dataDir, keyFile, takeOver } = options
   const start = `mesh node --data-dir ${quote(dataDir)}`
   const key = keyFile === undefined ? '' : ` --archive-key-file ${quote(keyFile)}`
-  if (restored.kind === 'peer')
-    return `${dataDir} is peer ${restored.peerId} again: start it with "${start}", and it gets its data from the others\n`
   const isFile = statSync(address, { throwIfNoEntry: false })?.isFile()
   const ofArchive = takeOver
     ? 'With that --archive on all hosts, it goes on in the same archive, in a timeline of its own.'
@@ -114,15 +93,4 @@ function earlierText({ at, gap }: RestoreOutcome, wanted: number | undefined): s
   if (wanted === undefined || wanted <= at) return ''
   const why = gap ? `the archive has a gap ${gapText(gap)}` : 'no later moment up to that time was written'
   return wrap(`That is ${duration(wanted - at)} before ${iso(wanted)}, because ${why}.`)
-}
-
-async function restoreActor(run: Run, actor: string): Promise<undefined> {
-  const { type, name } = parseActor(actor)
-  const backup = sourceOf(run, argument(run, 0))
-  const { dataDir } = run.options<CommonOptions>()
-  await confirm(run, `replaces the state of ${type}/${name} by that in ${backup}`)
-  await run.services.control(dataDir).send('POST /v1/restore-actor', { file: backup, type, name })
-  const key = `${type}/${name}`
-  run.print({ restored: key, backup }, () => `${key} has its state from ${backup} again\n`)
-  return undefined
 }

@@ -124,7 +124,6 @@ export type {
   HistoryKind,
   HistoryOptions,
   HistoryRecord,
-  RewindOptions,
 } from './api/history.ts'
 export type {
   Change,

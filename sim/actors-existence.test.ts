@@ -7,6 +7,7 @@ import { setTimeout } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { MEMBER } from '../node/actors/messages/member-requests.ts'
+import { restoreOne } from '../node/actors/test-support/restore-one.ts'
 import { RESTORE } from '../node/actors/type/reserved.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import { leave } from '../node/peer/leave.ts'
@@ -280,7 +281,7 @@ describe.each<[string, ActorOptions]>([
     for (const name of ['a', 'gone']) await call(name, 'arm', 'x', 3600_000)
     await remove('gone')
     await withFiles(runtime.backups.write(file))
-    const restore = (name: string) => runtime.backups.restoreActor(file, 'Ledger', name)
+    const restore = (name: string) => restoreOne(runtime.backups, 'Ledger', name, { source: file })
     expect(await code(withFiles(restore('gone')))).toBe('BAD_INPUT')
     for (const ms of [0, 3, 6, 10, 15, 100]) {
       await call('a', 'add', 'later')

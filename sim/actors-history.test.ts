@@ -2,6 +2,7 @@
 
 import { expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { restoreOne } from '../node/actors/test-support/restore-one.ts'
 import type { ActorHistory } from '../node/api/history.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
@@ -53,13 +54,18 @@ test('[exactly-once-in-state]: the host dies while it restores an earlier record
       if ((from === one || to === one) && left-- === 0) at.mesh.clock.set(0, () => at.mesh.kill(one))
       return true
     }
-    const outcome = await code(at.mesh.await(ref(at, zero, 'a').rewind({ record: earlier.record }), 90_000))
+    const outcome = await code(
+      at.mesh.await(
+        restoreOne(at.runtimes.get(zero)!.backups, 'Ledger', 'a', { record: earlier.record }),
+        90_000,
+      ),
+    )
     if (at.mesh.peers.has(one)) at.mesh.kill(one)
     at.onFrame = () => true
     const tokens = await at.tokens(zero, 'a')
     if (outcome === 'BAD_INPUT') expect(tokens).toEqual(['a1', 'a2', 'a3'])
-    else expect([Number(outcome) > target.record, tokens.length < 3, tokens[0]]).toEqual([true, true, 'a1'])
-    const restores = (await history(at, zero)).records.filter(({ kind }) => kind === 'rewind')
+    else expect([outcome, tokens.length < 3, tokens[0]]).toEqual([undefined, true, 'a1'])
+    const restores = (await history(at, zero)).records.filter(({ kind }) => kind === 'restore')
     expect(restores.length).toBeLessThanOrEqual(1)
     if (outcome !== 'BAD_INPUT') restored++
   }
@@ -87,7 +93,9 @@ test.each([
     })
     for (const spy of spies) spy.mockRestore()
     expect((await at.mesh.await(asked())).state).toMatchObject({ tokens: ['a1'] })
-    expect(await code(at.mesh.await(ref(at, reader, 'a').rewind(undefined as never)))).toBe('BAD_INPUT')
+    expect(await code(at.mesh.await(restoreOne(at.runtimes.get(reader)!.backups, 'Ledger', 'a', {})))).toBe(
+      'BAD_INPUT',
+    )
   },
 )
 

@@ -1,6 +1,7 @@
 // A release adds a field to the state of a class. Each way from a stored state to a method has to bring its initial value.
 
 import { expect, test } from 'vitest'
+import { restoreOne } from '../node/actors/test-support/restore-one.ts'
 import { Actor, type ActorClass } from '../node/api/actor.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import { meshOf } from './actor-stage.ts'
@@ -74,18 +75,17 @@ test.each([LikedPost, IsolatedPost, MigratedPost, OwnPost].map((type) => [type.n
     const { at, from, runtime } = await released(type)
     const whole = { title: 'old', likes: 0 }
     expect(await at.call(from, 'a', 'all')).toEqual(whole)
-    const ref = runtime.ref('Ledger', 'a')
-    await at.mesh.await(ref.rewind({ record: 2 }))
+    await at.mesh.await(restoreOne(runtime.backups, 'Ledger', 'a', { record: 2 }))
     expect(await at.call(from, 'a', 'all')).toEqual(whole)
   },
 )
 
-test('[keep-unknown-fields] a worker keeps them, too, and a rewind replaces them', async () => {
+test('[keep-unknown-fields] a worker keeps them, too, and a restore replaces them', async () => {
   const { at, from, runtime } = await released(IsolatedOlderPost, LikedPost)
   await at.call(from, 'a', 'set', 'likes', 3)
   await at.call(from, 'a', 'replace', { title: 'new' })
   expect(await at.call(from, 'a', 'all')).toEqual({ title: 'new', likes: 3 })
-  await at.mesh.await(runtime.ref('Ledger', 'a').rewind({ record: 2 }))
+  await at.mesh.await(restoreOne(runtime.backups, 'Ledger', 'a', { record: 2 }))
   expect(await at.call(from, 'a', 'all')).toEqual({ title: 'old', likes: 0 })
 })
 
@@ -97,6 +97,6 @@ test('a field that a method has deleted or emptied stays so after a start and a 
   const { record } = (await at.mesh.await(ref.history())).records[0]!
   await at.mesh.await(runtime.restart('Ledger', 'a', { force: true }))
   expect(await at.call(from, 'a', 'all')).toStrictEqual({ title: undefined })
-  await at.mesh.await(ref.rewind({ record }))
+  await at.mesh.await(restoreOne(runtime.backups, 'Ledger', 'a', { record }))
   expect(await at.call(from, 'a', 'all')).toStrictEqual({ title: undefined })
 })

@@ -2,6 +2,7 @@
 
 import { beforeEach, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { restoreOne } from '../node/actors/test-support/restore-one.ts'
 import { Actor, type ActorClass } from '../node/api/actor.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { ActorMesh } from './actor-mesh.ts'
@@ -58,6 +59,10 @@ async function spoiled(token: string, type: ActorClass = Touchy, idleMs = 0) {
     from,
     runtime,
     ref,
+    restore: (record: number) => restoreOne(runtime.backups, 'Ledger', 'a', { record }),
+    /** The admin call of a restore to record 2, sent at once. So it has a known place among the calls of `ref`. */
+    replace: () =>
+      runtime.import('Ledger', { name: 'a', version: 0, state: { tokens: ['good'] } }, { replace: true }),
     kill: () => at.mesh.await(runtime.restart('Ledger', 'a', { force: true })),
   }
 }
@@ -66,22 +71,22 @@ const asleep = (at: ActorMesh): Promise<unknown> =>
   at.mesh.until('it is passive', () => at.runtimes.get(at.owner('a'))!.passive === 1)
 
 test('an actor whose start throws can be looked at and restored, and then answers the calls that wait', async () => {
-  const { at, from, runtime, ref, kill } = await spoiled('throw')
+  const { at, from, runtime, ref, restore, kill } = await spoiled('throw')
   await kill()
   const waiting = at.send(from, 'a', 'all')
   await at.mesh.clock.run(20_000) // its pauses are long by now
   expect((await at.mesh.await(ref.history())).records.map(({ record }) => record)).toContain(2)
   const seen = await at.mesh.await(runtime.stateOf(at.key('a'), undefined))
   expect(seen.state).toEqual({ tokens: ['good', 'throw'] })
-  await at.mesh.await(ref.rewind({ record: 2 }))
+  await at.mesh.await(restore(2))
   expect(await at.mesh.await(waiting, 500)).toEqual({ tokens: ['good'] })
 })
 
 test('no code of a sleeping actor sees the state that a restore replaces', async () => {
-  const { at, from, ref } = await spoiled('throw', Touchy, IDLE_MS)
+  const { at, from, restore } = await spoiled('throw', Touchy, IDLE_MS)
   await asleep(at)
-  expect(await code(at.mesh.await(ref.rewind({ record: 99 })))).toBe('BAD_INPUT')
-  await at.mesh.await(ref.rewind({ record: 2 }))
+  expect(await code(at.mesh.await(restore(99)))).toBe('BAD_INPUT')
+  await at.mesh.await(restore(2))
   expect(await at.tokens(from, 'a')).toEqual(['good'])
   expect(badStarts).toBe(0)
 })
@@ -93,11 +98,11 @@ test.each([
   class Hanging extends Touchy {
     static override readonly options: ActorOptions = options
   }
-  const { at, from, ref, kill } = await spoiled('hang', Hanging)
+  const { at, from, restore, kill } = await spoiled('hang', Hanging)
   await kill()
   const waiting = at.send(from, 'a', 'all')
   await at.mesh.until('it hangs', () => badStarts === 1)
-  await at.mesh.await(ref.rewind({ record: 2 }))
+  await at.mesh.await(restore(2))
   hanging.resolve()
   expect(await at.mesh.await(waiting, 500)).toEqual({ tokens: ['good'] })
   await kill()
@@ -108,10 +113,10 @@ test('a restore restarts an actor that has used up its restarts', async () => {
   class Limited extends Touchy {
     static override readonly options: ActorOptions = { maxRestarts: 1 }
   }
-  const { at, from, ref, kill } = await spoiled('throw', Limited)
+  const { at, from, restore, kill } = await spoiled('throw', Limited)
   await kill()
   expect(await code(at.mesh.await(at.send(from, 'a', 'all', [], 3000)))).toBe('ACTOR_UNAVAILABLE')
-  await at.mesh.await(ref.rewind({ record: 2 }))
+  await at.mesh.await(restore(2))
   expect(await at.tokens(from, 'a')).toEqual(['good'])
 })
 
@@ -132,8 +137,8 @@ test('a restore migrates the earlier state if the present one cannot be migrated
   at.send(from, 'a', 'all', [])
   await at.mesh.until('its start has failed', () => failures > 0)
   const runtime = at.runtimes.get(from)!
-  const record = await at.mesh.await(runtime.ref('Ledger', 'a').rewind({ record: 2 }))
-  const { state } = await at.mesh.await(runtime.stateOf(at.key('a'), record))
+  await at.mesh.await(restoreOne(runtime.backups, 'Ledger', 'a', { record: 2 }))
+  const { state } = await at.mesh.await(runtime.stateOf(at.key('a'), undefined))
   expect(state).toEqual({ tokens: ['good', 'migrated'] })
   await at.mesh.await(runtime.restart('Ledger', 'a', { force: true }))
   expect(await at.tokens(from, 'a')).toEqual(['good', 'migrated'])
@@ -147,10 +152,10 @@ test('a restore works while the constructor throws', async () => {
       if (isBroken) throw new RangeError('no object')
     }
   }
-  const { at, from, ref, kill } = await spoiled('odd', Unmade)
+  const { at, from, restore, kill } = await spoiled('odd', Unmade)
   isBroken = true
   await kill()
-  await at.mesh.await(ref.rewind({ record: 2 }))
+  await at.mesh.await(restore(2))
   isBroken = false
   expect(await at.tokens(from, 'a')).toEqual(['good'])
 })
@@ -178,9 +183,9 @@ test.each(['throw', 'hang'])(
         this.#tokens = tokens
       }
     }
-    const { at, from, ref } = await spoiled(token, Own)
+    const { at, from, restore } = await spoiled(token, Own)
     await code(at.call(from, 'a', 'add', ''))
-    await at.mesh.await(ref.rewind({ record: 2 }))
+    await at.mesh.await(restore(2))
     expect(await at.tokens(from, 'a')).toEqual(['good'])
   },
 )
@@ -194,26 +199,27 @@ test('a restore interrupts an alarm that hangs on the present state, and the ala
       this.state.tokens.push((await meet(this.state.tokens)) ? 'stale' : 'rung')
     }
   }
-  const { at, from, runtime } = await spoiled('hang', Ringing)
+  const { at, from, restore } = await spoiled('hang', Ringing)
   await at.call(from, 'a', 'arm')
   await at.mesh.until('it hangs', () => badStarts === 1)
-  await at.mesh.await(runtime.ref('Ledger', 'a').rewind({ record: 2 }))
+  await at.mesh.await(restore(2))
   hanging.resolve()
   await at.mesh.clock.run(1000)
   expect([await at.tokens(from, 'a'), badStarts]).toEqual([['good', 'rung'], 1])
 })
 
 test('[admin-call-is-a-record] a restore takes effect once, although its answer is lost and the actor still cannot start', async () => {
-  const { at, runtime, kill } = await spoiled('throw')
+  const { at, from, runtime, restore, kill } = await spoiled('throw')
+  await at.call(from, 'a', 'add', 'more')
   await kill()
   const ref = runtime.ref('Ledger', 'a')
   at.onFrame = ({ frame }) => !(frame.kind === 'answer' && frame.answer.kind === 'result')
-  const restoring = ref.rewind({ record: 3 })
+  const restoring = restore(3)
   await at.mesh.clock.run(4000)
   at.onFrame = () => true
   await at.mesh.await(restoring)
   const { records } = await at.mesh.await(ref.history())
-  expect(records.filter(({ kind }) => kind === 'rewind')).toHaveLength(1)
+  expect(records.filter(({ kind }) => kind === 'restore')).toHaveLength(1)
 })
 
 test('calls and a restore keep their order while a sleeping actor starts', async () => {
@@ -223,10 +229,10 @@ test('calls and a restore keep their order while a sleeping actor starts', async
       return pause()
     }
   }
-  const { at, from, ref } = await spoiled('odd', Drowsy, IDLE_MS)
+  const { at, from, ref, replace } = await spoiled('odd', Drowsy, IDLE_MS)
   pause = () => new Promise((resolve) => void at.mesh.clock.set(300, resolve))
   await asleep(at)
-  await at.mesh.await(Promise.all([ref.add!('before'), ref.rewind({ record: 2 }), ref.add!('after')]))
+  await at.mesh.await(Promise.all([ref.add!('before'), replace(), ref.add!('after')]))
   expect(await at.tokens(from, 'a')).toEqual(['good', 'after'])
 })
 
@@ -250,14 +256,10 @@ function dawdling() {
 
 test('[admin-call-is-a-record] a restore that waited for a start is left to the object, also while it waits for its turn there', async () => {
   const { Dawdling, goOn } = dawdling()
-  const { at, from, ref } = await spoiled('odd', Dawdling, IDLE_MS)
+  const { at, from, ref, replace } = await spoiled('odd', Dawdling, IDLE_MS)
   await asleep(at)
   const restored = vi.fn()
-  const calls = Promise.all([
-    ref.slowly!('slow'),
-    ref.rewind({ record: 2 }).then(restored),
-    ref.add!('after'),
-  ])
+  const calls = Promise.all([ref.slowly!('slow'), replace().then(restored), ref.add!('after')])
   await at.mesh.clock.run(2000)
   expect(restored).not.toHaveBeenCalled()
   goOn()
@@ -267,10 +269,10 @@ test('[admin-call-is-a-record] a restore that waited for a start is left to the 
 
 test('[dropped-object-is-silent]: an interrupted method that returns after all does not give its object the calls of the next one', async () => {
   const { Dawdling, goOn } = dawdling()
-  const { at, from, runtime, ref } = await spoiled('hang', Dawdling)
+  const { at, from, ref, restore } = await spoiled('hang', Dawdling)
   await at.call(from, 'a', 'arm')
   await at.mesh.until('it hangs', () => badStarts === 1)
-  await at.mesh.await(runtime.ref('Ledger', 'a').rewind({ record: 2 }))
+  await at.mesh.await(restore(2))
   const calls = Promise.all([ref.slowly!('first'), ref.add!('second')])
   await at.mesh.clock.run(500)
   hanging.resolve()

@@ -11,6 +11,7 @@ import type { ArchiveInit } from '../node/actors/archive/archiver.ts'
 import { lengthOf } from '../node/actors/archive/moment.ts'
 import { verifyObjects } from '../node/actors/archive/verification.ts'
 import { newestIn, type PlacedBlock } from '../node/actors/backup/backed-up-actors.ts'
+import { restoreOne } from '../node/actors/test-support/restore-one.ts'
 import { ArchiveWarnings } from '../node/ops/observe/archive-warnings.ts'
 import { LastingWarnings, type Warning } from '../node/ops/observe/lasting-warnings.ts'
 import { leave } from '../node/peer/leave.ts'
@@ -209,7 +210,7 @@ test('a history reaches into the archive on any peer, and does without it while 
   const { missing, unreadable } = await at.mesh.await(ledgerAt(at.ids[1]!).history({ limit: 1000 }))
   expect([missing.length, unreadable]).toEqual([1, [expect.stringContaining('may be in the archive')]])
   objects.isAway = false
-  await at.mesh.await(ledgerAt(at.ids[1]!).rewind({ record: 3 }))
+  await at.mesh.await(restoreOne(at.runtimes.get(at.ids[1]!)!.backups, 'Ledger', 'a', { record: 3 }))
   expect(await at.tokens(at.ids[1]!, 'a')).toEqual(['old0', 'old1'])
 })
 

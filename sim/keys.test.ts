@@ -3,6 +3,7 @@
 import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { type InternalOptions, SESSION } from '../node/actors/call/internal-options.ts'
+import { restoreOne } from '../node/actors/test-support/restore-one.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
@@ -415,7 +416,7 @@ describe('a key', () => {
       () => at.mesh.clock.run(5000),
       () => at.move('a', target),
       () => at.mesh.kill(target),
-      () => at.mesh.await(ref.rewind({ record })),
+      () => at.mesh.await(restoreOne(at.runtimes.get(other)!.backups, 'Ledger', 'a', { record })),
     ]) {
       await happen()
       expect([await call(other, KEY, 'put', 'x'), await call(other, inSession(1), 'put', 'y')]).toEqual([
@@ -478,8 +479,7 @@ describe('a key', () => {
     for (const how of keys) expect(await call(other, how as InternalOptions, 'put', 'x')).toBe('BAD_INPUT')
     const runtime = at.runtimes.get(other)!
     const ref = runtime.ref('Ledger', 'a').with(KEY)
-    const uses = [ref.send.put!('x'), ref.rewind({ record: 1 })].map(code)
-    expect(await end(Promise.all(uses))).toBe(JSON.stringify(Array(2).fill('BAD_INPUT')))
+    expect(await end(ref.send.put!('x'))).toBe('BAD_INPUT')
     expect(steps).toEqual([])
   })
 })

@@ -17,7 +17,7 @@ test('the host is killed: the history continues, and an earlier state can be res
   for (const { at } of before.records) expect(Math.abs(Date.now() - at!)).toBeLessThan(600_000)
 
   const restoring = mesh
-    .send('POST /v1/rewind', { type: 'Ledger', name: 'a', record: 3 })
+    .send('POST /v1/restore-record', { type: 'Ledger', name: 'a', record: 3 })
     .catch((error: Error) => error.message)
   await net.kill(host)
   // If it was not done before the kill, the record may be gone with its journal. Then nothing was changed.
@@ -27,7 +27,7 @@ test('the host is killed: the history continues, and an earlier state can be res
   if (typeof restored === 'string') expect(restored).toContain('record 3 of Ledger/a is not kept')
   expect(await tokens('a')).toEqual(held)
   const { records } = await mesh.send('POST /v1/history', name)
-  expect(records.filter(({ kind }) => kind === 'rewind').length).toBeLessThanOrEqual(1)
+  expect(records.filter(({ kind }) => kind === 'restore').length).toBeLessThanOrEqual(1)
   await expect(mesh.send('POST /v1/history', { ...name, name: 'nobody' })).rejects.toThrow(
     'there is no actor Ledger/nobody',
   )

@@ -1,4 +1,4 @@
-// `mesh actors restore`: gives an actor the state of an earlier record, or many actors their states of an earlier time.
+// `mesh actors restore`: gives actors their states of an earlier time, of a backup, or of a record.
 
 import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
@@ -15,6 +15,7 @@ import { parseActor, parseRecord, parseTime } from '../helpers/parse.ts'
 
 interface Options extends KeyOptions {
   readonly at?: number
+  readonly record?: number
   readonly prefix?: string
   readonly fromName?: string
   readonly toName?: string
@@ -31,18 +32,20 @@ const LOOK_MS = 1000
 const NAMES_SHOWN = 5
 
 export const restoreCommand: CommandSpec = {
-  usage: 'restore <actors> [record]',
+  usage: 'restore <actors>',
   summary: 'Take an actor, a range of names or a type back to an earlier state.',
   details: `<actors> is <type> or <type>/<name>. Each earlier state is written as a new record, so you can undo it. Calls that were answered stay answered, and other types keep their newer changes. "mesh actors history" lists the records of one actor.
 
   mesh actors restore Account --at 15m --dry-run
   mesh actors restore Account --prefix eu- --at 2026-03-01T14:30:00Z
-  mesh actors restore Account/ada 8`,
+  mesh actors restore Account/ada --record 8
+  mesh actors restore Account/ada --source monday.backup`,
   destroys: true,
   options: (command) => {
     command.option('--at <time>', 'an ISO 8601 time, or how long ago, such as 15m', (text) =>
       parseTime(text, '--at'),
     )
+    command.option('--record <n>', 'in place of --at: a record of one actor', (text) => parseRecord(text))
     command.option('--prefix <text>', 'only the names that begin with it')
     command.option('--from-name <name>', 'only this name and those after it')
     command.option('--to-name <name>', 'only this name and those before it')
@@ -57,6 +60,7 @@ export const restoreCommand: CommandSpec = {
   async run(run) {
     const {
       at,
+      record,
       prefix,
       fromName: gte,
       toName: lte,
@@ -68,48 +72,33 @@ export const restoreCommand: CommandSpec = {
     const { key } = keyOf(run)
     if (key !== undefined && source === undefined)
       throw new UsageError('--key-file is for --source. Give both, or neither')
-    const asked = { at, prefix, gte, lte, source, key, deleteCreated, dryRun }
+    const asked = { at, record, prefix, gte, lte, source, key, deleteCreated, dryRun }
     const actors = argument(run, 0)
-    if (typeof run.args[1] === 'string') {
-      if (Object.values(asked).every((value) => value === undefined)) return toRecord(run)
-      throw new UsageError('give either a record, or --at with its options')
-    }
-    if (at === undefined && source === undefined)
+    if (record !== undefined && (at !== undefined || source !== undefined || !actors.includes('/')))
+      throw new UsageError(
+        '--record is for one actor, <type>/<name>, and goes with neither --at nor --source',
+      )
+    if (at === undefined && source === undefined && record === undefined)
       throw new UsageError(`say where to go back to, for example "mesh actors restore ${actors} --at 15m"`)
-    return toTime(run, {
+    return restore(run, {
       ...asked,
       ...(actors.includes('/') ? parseActor(actors) : { type: actors }),
     })
   },
 }
 
-async function toRecord(run: Run): Promise<undefined> {
-  const record = parseRecord(argument(run, 1))
-  const { type, name } = parseActor(argument(run, 0))
-  const key = `${type}/${name}`
-  await confirm(run, `replaces the state of ${key} by that of record ${record}`)
-  const { record: written } = await run.services
-    .control(run.options().dataDir)
-    .send('POST /v1/rewind', { type, name, record })
-  run.print(
-    { rewound: key, record, written },
-    () => `${key} has its state of record ${record} again, as record ${written}\n`,
-  )
-  return undefined
-}
-
-async function toTime(run: Run, request: Request): Promise<ExitCode | undefined> {
+async function restore(run: Run, request: Request): Promise<ExitCode | undefined> {
   let { at } = request
   if (!request.dryRun && !run.options<Options>().yes) {
     const plan = await send(run, { ...request, dryRun: true })
-    if (isNone(plan)) return toTime(run, { ...request, dryRun: true })
+    if (isNone(plan)) return restore(run, { ...request, dryRun: true })
     const deleted = request.deleteCreated ? `, and deletes ${plan.createdSince.count}` : ''
     run.io.err(textOf(plan, { ...request, dryRun: true }))
     await confirm(
       run,
       `replaces the states of ${count(plan.changed.count + plan.broughtBack.count, 'actor')}${deleted}`,
     )
-    at = plan.at // A source may have got a newer moment meanwhile.
+    if (request.record === undefined) at = plan.at // A source may have got a newer moment meanwhile.
   }
   const result = await send(run, { ...request, at })
   run.print(

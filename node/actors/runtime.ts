@@ -14,6 +14,7 @@ import type { CallOptions } from '../api/call-options.ts'
 import type { Consumer } from '../api/consumers.ts'
 import type { Job } from '../api/definition.ts'
 import { ActorDiedError, BadInputError, MeshUnavailableError, NotFoundError } from '../api/errors.ts'
+import type { ActorHistory, HistoryOptions } from '../api/history.ts'
 import type { IndexOf } from '../api/indexes.ts'
 import type { ImportedActor, ImportOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
@@ -92,7 +93,6 @@ import {
   LIMITS_TYPE,
   LOCK,
   RESTART,
-  RESTORE,
   refuseReserved,
   TERMINATE,
 } from './type/reserved.ts'
@@ -320,6 +320,7 @@ export class Runtime {
     this.backups = new Backups({
       ...parts,
       target: (...actor) => this.#appTarget(...actor),
+      directory,
       remove: (target, keepName) => this.#adminCall(target, DELETE, { keepName }),
       openArchive: (at) => this.archiver.open(at),
       archiveKey: () => this.archiver.key(),
@@ -648,26 +649,14 @@ export class Runtime {
         return beginPresence(value, { target, options, clock: this.#clock, follow })
       },
       status: () => this.#statusOf(target.key),
-      ...this.#membersOf(target),
+      history: (options) => this.#historyOf(target, options),
     }
   }
 
-  #membersOf(target: Target): Pick<Invoke, 'history' | 'rewind'> {
-    const { mesh, history } = this.#parts
-    return {
-      history: async (options) => {
-        this.#checkOpen()
-        checkHost(mesh, 'reading a history')
-        return history.list(await this.directory.entryOf(target.key), options)
-      },
-      rewind: async ({ record }, options) => {
-        this.#checkOpen()
-        checkHost(mesh, 'rewinding an actor')
-        // Sent at once for a known actor, so that the calls of one caller keep their order.
-        if (!mesh.registry?.shards.of(target.key)) await this.directory.entryOf(target.key)
-        return (await this.#client.call(target, RESTORE, [record], options, 'system')) as number
-      },
-    }
+  async #historyOf(target: Target, options: HistoryOptions | undefined): Promise<ActorHistory> {
+    this.#checkOpen()
+    checkHost(this.#mesh, 'reading a history')
+    return this.#parts.history.list(await this.directory.entryOf(target.key), options)
   }
 
   #watch(
@@ -707,7 +696,7 @@ export class Runtime {
       states: (type, names, options) =>
         this.queries.states(this.#types.find(type)?.type ?? (type as never), names, options),
       changes: (type, options) => this.queries.changes(type, options),
-      members: (of) => this.#membersOf(target(of)),
+      history: (of, options) => this.#historyOf(target(of), options),
       status: (of) => this.#statusOf(this.targetOf(of).key),
     }
   }

@@ -8,7 +8,7 @@ import { PACKAGE_ROOT } from '../entries.ts'
 import type { ActorOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
 import { StateError } from './errors.ts'
-import type { ActorHistory, HistoryOptions, RewindOptions } from './history.ts'
+import type { ActorHistory, HistoryOptions } from './history.ts'
 import type { Change, ChangesOptions, Indexes, IndexOf, StatesOf } from './indexes.ts'
 import type { KeyValueStore } from './kv.ts'
 import { callOfActor } from './running-call.ts'
@@ -348,12 +348,6 @@ export interface RefMembers<Ref, Present = unknown> {
   readonly status: () => ActorStatus | undefined
   /** Lists the actor's durable records that still exist, newest first. Rejects with NOT_FOUND if the actor does not exist. */
   readonly history: (options?: HistoryOptions) => Promise<ActorHistory>
-  /**
-   * Gives the actor the state of an earlier record, by a call that waits its turn and takes effect once. Resolves with
-   * the number of the new record; nothing is erased. Answered calls stay answered, and alarms and sends stay as they
-   * are. Rejects with BAD_INPUT if the record is gone, and with MESH_UNAVAILABLE if it cannot be read now.
-   */
-  readonly rewind: (from: RewindOptions) => Promise<number>
 }
 
 /** The state that an actor stores. */

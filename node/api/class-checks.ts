@@ -13,7 +13,6 @@ export const RESERVED_METHODS = [
   'status',
   'presence',
   'history',
-  'rewind',
   'then',
   'toJSON',
   'toString',

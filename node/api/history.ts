@@ -11,7 +11,7 @@ export interface HistoryOptions {
 /**
  * The cause of a record: a call, the error of a call with a key or a session, the repeat of a nested call with other
  * arguments, an alarm, a workflow, a hook, a step in the commit of a transaction,
- * the actor's task queue, `createActor`, `restartActor`, `deleteActor`, a rewind, or a restore from a backup or by an import. A
+ * the actor's task queue, `createActor`, `restartActor`, `deleteActor`, `restoreActors` or `importActor`. A
  * snapshot or hand-over is written for the log, for a new class or for the next host.
  */
 export type HistoryKind =
@@ -26,7 +26,6 @@ export type HistoryKind =
   | 'create'
   | 'restart'
   | 'delete'
-  | 'rewind'
   | 'restore'
   | 'snapshot'
   | 'handOver'
@@ -38,7 +37,7 @@ export interface HistoryRecord {
   /** Time by the clock of the host that wrote it, in milliseconds. */
   readonly at: number | undefined
   readonly kind: HistoryKind
-  /** The method; for a rewind, the record. */
+  /** The method. For a restore it is `record <n>`, `import`, or `backup` for any earlier moment. */
   readonly method: string | undefined
   /** The peer ID or `<type>/<name>` of the caller, if there was one and it is known. */
   readonly caller: string | undefined
@@ -48,7 +47,7 @@ export interface HistoryRecord {
   readonly epoch: number
   /** It contains the whole state. */
   readonly whole: boolean
-  /** You can rewind the actor to it. */
+  /** `restoreActors` can give the actor the state of this record. */
   readonly restorable: boolean
   /** The record that contains this change, which has no record of its own. */
   readonly foldedInto: number | undefined
@@ -62,8 +61,4 @@ export interface ActorHistory {
   readonly missing: readonly { readonly from: number; readonly to: number }[]
   /** Why parts of the log could not be read now. They may have some of the `missing` records. */
   readonly unreadable: readonly string[]
-}
-
-export interface RewindOptions {
-  readonly record: number
 }

@@ -136,7 +136,7 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
    */
   readonly diskReserveBytes?: number
   /**
-   * What the retired logs of the last day may take on this peer's disk. `history()` and `rewind()` read them
+   * What the retired logs of the last day may take on this peer's disk. `history()` and `restoreActors` read them
    * (docs/reference/history.md). They give way when the disk gets short. 0 keeps none. Default: a tenth of the disk.
    */
   readonly retainedBytes?: number
@@ -217,7 +217,7 @@ export interface NodeStatus {
   /** Of the index replicas on this peer; left out if all is well. `metrics()` has those of all peers. */
   readonly indexes?: readonly IndexNotice[]
   /**
-   * The retired logs that this peer keeps for `history()` and `rewind()`: their size, and when the oldest was retired, in
+   * The retired logs that this peer keeps for `history()` and `restoreActors`: their size, and when the oldest was retired, in
    * wall-clock milliseconds. They reach back at least so far. Left out if there is none.
    */
   readonly retained?: { readonly bytes: number; readonly since: number }
@@ -339,9 +339,7 @@ export interface BackupOutcome {
 
 /** The result of a restore. */
 export interface RestoreOutcome {
-  /** A new mesh, or a peer that returns to its mesh. */
-  readonly kind: 'mesh' | 'peer'
-  /** ID of the new mesh's first peer, or of the restored peer. */
+  /** ID of the new mesh's first peer. */
   readonly peerId: string
   readonly meshId: string
   /** The moment that it has, in wall-clock milliseconds: every call that was answered before, and none that began later. */
@@ -718,24 +716,14 @@ export interface MeshNode {
    */
   takeOverArchive(): Promise<void>
   /**
-   * Writes this peer's identity, the mesh's secret and the addresses of the others into a file, but no actors. {@link
-   * restoreBackup} makes the same peer again, with an empty disk. Everybody who has the file can join, so treat it like
-   * a password.
-   */
-  backupPeer(file: string, options?: BackupOptions): Promise<void>
-  /**
-   * Gives the actors of a type, or some of them, the states that they had at a time, while calls go on. Each gets a new
-   * record, even if it cannot start. One that was deleted since comes back, with its alarms and workflows. Answered calls stay
-   * answered. It is not atomic, but can be repeated. Resolves also if some actors fail: the result names them.
-   * Rejects before any change with BAD_INPUT if that time is gone, and with MESH_UNAVAILABLE if its logs are out of reach.
+   * Gives the actors of a type, or some of them, the states that they had at a time, in a backup or at a record, while calls
+   * go on. Each gets a new record, even if it cannot start. One that was deleted since comes back, with its alarms and
+   * workflows. Answered calls stay answered. It is not atomic, but can be repeated. Resolves also if some actors fail: the
+   * result names them. Rejects before any change with BAD_INPUT if that time or record is gone, with NOT_FOUND for a record of
+   * an actor that does not exist, and with MESH_UNAVAILABLE if its logs are out of reach.
    * MESH_UNAVAILABLE with `executed: 'unknown'` means that it was cut short.
    */
   restoreActors(type: ActorClass | string, options: RestoreActorsOptions): Promise<RestoredActors>
-  /**
-   * Short for {@link restoreActors} with `{ source: backup, name }`. Rejects with the error of the actor if that fails, and
-   * with BAD_INPUT if it is not in the file.
-   */
-  restoreActor(backup: string, type: ActorClass | string, name: string): Promise<void>
   /**
    * Creates an actor with the given state, which is migrated if it is older than the class. With `replace`, it overwrites one
    * that exists, even if that cannot start. Its alarms, workflows and sends stay. Resolves with whether anything was changed.

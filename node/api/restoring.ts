@@ -1,4 +1,4 @@
-// The public types of `restoreActors`, which takes actors of a running mesh back to a time (docs/guide/history.md).
+// The public types of `restoreActors`, which takes actors of a running mesh back to an earlier state (docs/guide/history.md).
 
 import type { ArchiveAddress } from './archive.ts'
 
@@ -6,6 +6,8 @@ import type { ArchiveAddress } from './archive.ts'
 export interface RestoreActorsOptions {
   /** A Date, or wall-clock milliseconds. With a `source` it may be left out, and is then the newest moment of that. */
   readonly at?: Date | number | undefined
+  /** In place of `at`: the number of a record in the `history()` of the actor `name`. Unlike a time, it tells apart changes of one millisecond. */
+  readonly record?: number | undefined
   readonly name?: string
   readonly prefix?: string
   readonly gt?: string
@@ -62,7 +64,7 @@ export interface RestoredField {
 
 /** What `restoreActors` has done, or would do. The lists have the names of actors. Times are wall-clock milliseconds. */
 export interface RestoredActors {
-  /** The moment that it has got: the wanted time, or the last one before it that the source has. */
+  /** The moment that it has got: the wanted time, the last one before it that the source has, or the time of the record. */
   readonly at: number
   /** The moment just before its first change. A restore to this one undoes it. */
   readonly undoAt: number

@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
 import { type InternalOptions, ON_COST, SESSION } from '../actors/call/internal-options.ts'
+import { restoreOne } from '../actors/test-support/restore-one.ts'
 import { AppTransactions } from '../actors/transaction/app-transactions.ts'
 import { CLOSE } from '../api/close.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
@@ -82,7 +83,7 @@ test('an attached node has the API of its holder, and is no member of its own', 
   const { file } = await node.backup(join(dataDir, 'backup'))
   await node.deleteActor(Purse, 'ada')
   expect(await node.hasActor(Purse, 'ada')).toBe(false)
-  await node.restoreActor(file, Purse, 'ada')
+  await restoreOne(node, 'Purse', 'ada', { source: file })
   await purse.send.add()
   await node.leave()
   expect(await holder.actor(Purse, 'ada').coins()).toBe(43)

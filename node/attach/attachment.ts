@@ -75,8 +75,6 @@ export class Attachment {
         client.callBytes(runtime.targetOf(target), method, args, options),
       send: (...request) => this.#send(...request),
       history: ({ target, given }) => runtime.invokeOn(runtime.targetOf(target)).history(given as never),
-      rewind: ({ target, given }, options) =>
-        runtime.invokeOn(runtime.targetOf(target)).rewind(given as never, options),
       method: (...request) => this.#method(request[0], request[1]),
       select: ({ type, index, selection }, options) => {
         const [own, version] = typeAt(runtime, type, selection?.states)

@@ -69,9 +69,6 @@ import { type Holders, LastingWatch } from './watches.ts'
 
 type Type = string | ActorClass
 
-/** Their first argument is a path, and the holder may have another working directory. */
-const WITH_FILE: readonly Method[] = ['backup', 'backupPeer', 'restoreActor']
-
 export type ReloadableNode = MeshNode & Pick<ProcessNode, 'reload'>
 
 /** Apps call it through on-demand.ts, which describes it. */
@@ -314,18 +311,6 @@ class ProcessNode {
               lasts: 'at the holder',
             }),
         ),
-      rewind: (given, options) =>
-        this.#either(
-          (peer) => peer.runtime.invokeOn(target).rewind(given, options),
-          () =>
-            this.#forward({
-              kind: 'rewind',
-              what: `the rewind of ${key}`,
-              body: () => ({ target: referentOf(target), given }),
-              to: key,
-              options,
-            }),
-        ),
     })
   }
 
@@ -538,7 +523,8 @@ class ProcessNode {
     const nameOf = (type: unknown) =>
       typeof type === 'function' ? this.#tenancy.types.find(type as ActorClass)!.name : type
     const args = given.map(nameOf)
-    if (WITH_FILE.includes(name)) args[0] = resolve(args[0] as string)
+    // The holder may have another working directory.
+    if (name === 'backup') args[0] = resolve(args[0] as string)
     if (name === 'restoreActors' && args[1]) args[1] = withAbsoluteSource(args[1])
     if (name === 'actors' && args[0])
       args[0] = { ...args[0], type: nameOf(Reflect.get(Object(args[0]), 'type')) }
@@ -588,7 +574,6 @@ class ProcessNode {
   }
 }
 
-/** For the same reason as {@link WITH_FILE}. */
 function withAbsoluteSource({ source, ...options }: RestoreActorsOptions): RestoreActorsOptions {
   if (source === undefined) return options
   const address = typeof source === 'string' ? { url: source } : { ...source }

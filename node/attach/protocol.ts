@@ -86,10 +86,8 @@ export const METHODS = {
   expel: 'fail',
   deleteType: 'fail',
   backup: 'fail',
-  backupPeer: 'fail',
   takeOverArchive: 'fail',
   restoreActors: 'fail',
-  restoreActor: 'fail',
   rescueRegistry: 'fail',
   rescueActors: 'fail',
 } as const satisfies Partial<Record<keyof MeshNode, string>>
@@ -146,7 +144,6 @@ export interface Requests {
   /** Asks back when the send is under way, and answers when it is over. */
   readonly send: [Called, undefined]
   readonly history: [{ readonly target: Referent; readonly given: unknown }, never]
-  readonly rewind: [{ readonly target: Referent; readonly given: unknown }, never]
   /** `hasOptions`: they are its last argument. */
   readonly method: [
     { readonly name: Method; readonly args: readonly unknown[]; readonly hasOptions: boolean },

@@ -3,12 +3,10 @@
 import { resolve } from 'node:path'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
-import { isAmong, KEEPERS, type Role } from '../../mesh/registry/roles.ts'
-import { type PeerBackup, writePeerBackup } from '../actors/backup/peer-backup.ts'
+import type { Role } from '../../mesh/registry/roles.ts'
 import type { Runtime } from '../actors/runtime.ts'
-import type { ActorClass, DeactivateReason } from '../api/actor.ts'
+import type { DeactivateReason } from '../api/actor.ts'
 import type { ArchiveVerified } from '../api/archive.ts'
-import { MeshUnavailableError } from '../api/errors.ts'
 import type {
   ExpelOptions,
   ExpelOutcome,
@@ -28,7 +26,7 @@ import type {
   RegistryRescue,
   VerifyOptions,
 } from '../api/node.ts'
-import { encodeIdentity, type Identity } from '../net/transport/identity.ts'
+import type { Identity } from '../net/transport/identity.ts'
 import type { LibP2pNetwork } from '../net/transport/index.ts'
 import type { Authorizer } from '../net/trust/authorizer.ts'
 import { inviteStatuses, makeInvite, withdrawInvite } from '../net/trust/invites.ts'
@@ -141,30 +139,6 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
   }
   takeOverArchive(): Promise<void> {
     return this.#parts.runtime.archiver.takeOver()
-  }
-  async backupPeer(file: string, options: BackupOptions = {}): Promise<void> {
-    const { identity, driver, authorizer } = this.#parts
-    const { pointer } = driver
-    const secret = authorizer.credentials.secret?.secret
-    if (pointer === undefined)
-      throw new MeshUnavailableError('this peer is not in a mesh yet. It is still looking for a member')
-    // A restored peer takes these for hosts, until it has read the registry.
-    const others = driver
-      .members()
-      .filter(({ peer }) => peer !== driver.self && isAmong(driver.roleOf(peer), KEEPERS))
-    const head: PeerBackup = {
-      at: Date.now(),
-      identity: encodeIdentity(identity),
-      secret,
-      pointer,
-      ancestors: driver.ancestors,
-      peers: Object.fromEntries(others.map(({ peer, description }) => [peer, description.addresses])),
-    }
-    await writePeerBackup(resolve(file), head, this.#parts.runtime.backups.keyFor(options))
-  }
-  async restoreActor(backup: string, type: ActorClass | string, name: string): Promise<void> {
-    const { runtime } = this.#parts
-    return runtime.backups.restoreActor(resolve(backup), runtime.nameOf(type), name)
   }
   rescueRegistry({ acceptLoss }: { readonly acceptLoss: boolean }): Promise<RegistryRescue> {
     return rescueMesh(this.#parts.driver, acceptLoss)

@@ -1,6 +1,5 @@
 // Makes a data directory from an archive or a backup file. It gives the first peer of a new mesh, in which every actor
 // continues from one moment. The new mesh has a new ID and new identities, so it never mixes with the old one.
-// A backup of a peer gives the same peer with an empty disk, which gets its replicas from the others.
 //
 // A restore holds the lock of the store, as a peer does, and writes the pointer last. Until then the directory is in no mesh.
 
@@ -18,7 +17,6 @@ import { ArchiveReader, readSource, timeOption, Unrestorable } from '../actors/a
 import { lengthOf } from '../actors/archive/moment.ts'
 import type { Blocks } from '../actors/archive/terms.ts'
 import { verifyObjects } from '../actors/archive/verification.ts'
-import { isPeerBackup, type PeerBackup, readPeerBackup } from '../actors/backup/peer-backup.ts'
 import { foundRestoredMesh, type Restored } from '../actors/backup/restored-store.ts'
 import type { ArchiveAddress, ArchiveVerified } from '../api/archive.ts'
 import { BadInputError, DataDirectoryError } from '../api/errors.ts'
@@ -26,7 +24,6 @@ import type { RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/node.
 import { checkNames } from '../api/option-names.ts'
 import { refuseOtherFormat } from '../driver/other-format.ts'
 import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../net/transport/index.ts'
-import { writePrivateFile } from '../net/transport/private-file.ts'
 import { realRandom } from '../ports/real-world.ts'
 import {
   asRestore,
@@ -44,11 +41,9 @@ export async function verifyArchive(
   options: VerifyOptions = {},
 ): Promise<ArchiveVerified> {
   checkNames(options, { onProgress: true }, 'options')
-  const { spoiled: _, ...verified } = await readSource(source, 'verified', async (objects, key) => {
-    if (await isPeerBackup(objects))
-      throw new Unrestorable('it is the backup of one peer', 'Restore it into a spare directory')
-    return verifyObjects(objects, key, options)
-  })
+  const { spoiled: _, ...verified } = await readSource(source, 'verified', (objects, key) =>
+    verifyObjects(objects, key, options),
+  )
   return verified
 }
 
@@ -71,12 +66,9 @@ export async function restoreBackup(
   }
   try {
     await tidyAfterRestore(path, store)
-    const restored = await readSource(source, 'restored', async (objects, key) => {
-      if (!(await isPeerBackup(objects)))
-        return asRestore(path, () => beginMesh(path, store, objects, { ...options, key, at }))
-      if (!isNew) throw notEmpty(path, 'the files of another peer')
-      return comeBack(path, store, await readPeerBackup(objects, key))
-    })
+    const restored = await readSource(source, 'restored', (objects, key) =>
+      asRestore(path, () => beginMesh(path, store, objects, { ...options, key, at })),
+    )
     await store.close()
     return restored
   } catch (error) {
@@ -185,16 +177,4 @@ export async function fill(
     randomId: realRandom.id(),
   })
   return { ...restored, ...(moment.gap && { gap: moment.gap }) }
-}
-
-async function comeBack(
-  path: string,
-  store: LogStore,
-  { at, pointer, ancestors, peers, identity, secret }: PeerBackup,
-): Promise<RestoreOutcome> {
-  await writePrivateFile(join(path, IDENTITY_FILE), identity)
-  const self = peerIdOf(await loadIdentity(join(path, IDENTITY_FILE)))
-  if (secret) await writeSecretFile(join(path, 'mesh.secret'), secret)
-  await store.persist({ pointer, ancestors, peers })
-  return { kind: 'peer', peerId: self, meshId: pointer.meshId, at, actors: 0 }
 }

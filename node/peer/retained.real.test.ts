@@ -4,6 +4,7 @@ import { cp, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
+import { restoreOne } from '../actors/test-support/restore-one.ts'
 import { Actor } from '../api/actor.ts'
 import { CLOSE } from '../api/close.ts'
 import type { NodeOptions } from '../api/node.ts'
@@ -50,7 +51,7 @@ test('they last through a restart and a copy of the directory, until the option 
   await rename(dataDir, join(await temporaryDirectory(), 'former'))
 
   const second = await start(copy)
-  await second.account.rewind({ record: 2 })
+  await restoreOne(second.node, 'Account', 'ada', { record: 2 })
   expect(await second.account.pay(0)).toBe(500)
   await second.node[CLOSE]()
 

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, expect, expectTypeOf, test, vi } from 'vitest'
+import { restoreOne } from '../../node/actors/test-support/restore-one.ts'
 import { Actor, type ActorRef, type DeactivateReason } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
 import type { MeshNode } from '../../node/api/node.ts'
@@ -145,7 +146,7 @@ test('settle waits for sends, also to new actors; returned references, history a
   await mesh.settle()
   await friend.add(5)
   const { records } = await friend.history()
-  await friend.rewind({ record: records[1]!.record })
+  await restoreOne(mesh.node, 'Counter', 'b', { record: records[1]!.record })
   expect(await friend.add(0)).toBe(2)
 })
 

@@ -63,7 +63,7 @@ test.each(['deleted', 'unused'])(
       () => node.actorState('User', name),
       () => node.explainActor('User', name),
       () => user(name).history(),
-      () => user(name).rewind({ record: 1 }),
+      () => node.restoreActors(User, { name, record: 1 }),
       () => user(name).with({ mustExist: true }).open(),
     ])
       await expect(use()).rejects.toMatchObject({ code: 'NOT_FOUND' })

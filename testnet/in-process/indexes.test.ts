@@ -2,6 +2,7 @@
 
 import { describe, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
 import { Residents } from '../../node/actors/host/residents.ts'
+import { restoreOne } from '../../node/actors/test-support/restore-one.ts'
 import { Actor, type ActorClasses } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
 import {
@@ -192,14 +193,14 @@ describe('an index', () => {
       await expect(mine.counts(query)).rejects.toMatchObject({ code: 'BAD_INPUT' })
   })
 
-  test('[query-catches-up]: follows calls, rewinds and deletions at once, also of large states', async () => {
-    const { mesh, node, set, mine } = await stage(2)
+  test('[query-catches-up]: follows calls, restores and deletions at once, also of large states', async () => {
+    const { node, set, mine } = await stage(2)
     const tags = node.index('Ticket', 'tags')
     const { record } = await node.actorState('Ticket', 't0')
     await set('t0', { tags: ['b', 'a', 'a'], text: 'x'.repeat(50_000) })
     expect((await tags.page()).rows.map(({ key }) => key)).toEqual(['a', 'b'])
     expect((await mine.get('ada'))?.value).toEqual({ size: 50_000 })
-    await mesh.actor(Ticket, 't0').rewind({ record })
+    await restoreOne(node, 'Ticket', 't0', { record })
     expect(await tags.count()).toBe(0)
     await node.deleteActor('Ticket', 't0')
     expect(await names(mine)).toEqual(['t1'])

@@ -2,6 +2,7 @@
 
 import fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { restoreOne } from '../../node/actors/test-support/restore-one.ts'
 import { Actor } from '../../node/api/actor.ts'
 import { index, unique } from '../../node/api/indexes.ts'
 import { createTestMesh } from './index.ts'
@@ -85,7 +86,7 @@ test('[kept-entries-fit-state]: the rows are those of the state, however that ha
       'view',
       'refused',
       'transaction',
-      'rewind',
+      'restore',
       'restart',
       'import',
     ),
@@ -102,7 +103,7 @@ test('[kept-entries-fit-state]: the rows are those of the state, however that ha
         else if (kind === 'refused')
           await expect(article.alias(['taken'], 'eve')).rejects.toMatchObject({ code: 'TAKEN' })
         else if (kind === 'transaction') await node.transaction(() => article.unlike(user))
-        else if (kind === 'rewind') await article.rewind({ record })
+        else if (kind === 'restore') await restoreOne(node, 'Article', name, { record })
         else if (kind === 'restart') await node.restartActor(Article, name)
         else if (kind === 'import') {
           const state = { ...(await article.read()), fans: new Set(names(50, user)) }

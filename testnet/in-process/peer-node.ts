@@ -213,8 +213,6 @@ export class PeerNode extends BaseNode implements MeshNode {
   readonly backup = missing('backup')
   readonly verifyArchive = missing('verifyArchive')
   readonly takeOverArchive = missing('takeOverArchive')
-  readonly backupPeer = missing('backupPeer')
-  readonly restoreActor = missing('restoreActor')
   readonly rescueRegistry = missing('rescueRegistry')
   readonly rescueActors = missing('rescueActors')
 

@@ -1,6 +1,7 @@
 // Which watches a change runs. node/actors/execute/footprint.test.ts has the ways to read a state.
 
 import { expect, onTestFinished, test } from 'vitest'
+import { restoreOne } from '../../node/actors/test-support/restore-one.ts'
 import { Actor } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
@@ -62,7 +63,7 @@ test('[unread-change-runs-nothing]: only the watches run that have read what has
     expect(await runsAfter(() => board.edit(at, { text: `${now()}` }))).toBe(`${at % 10}`)
   expect(await runsAfter(() => board.edit(999, { owner: 1 }))).toBe('0,1,2,3')
   expect(await runsAfter(() => board.presence('Ada').seen())).toBe('people')
-  expect(await runsAfter(() => board.rewind({ record }))).toBe('0,1,2,3,people')
+  expect(await runsAfter(() => restoreOne(mesh.node, 'Board', 'a', { record }))).toBe('0,1,2,3,people')
 })
 
 class Mixed extends Board {

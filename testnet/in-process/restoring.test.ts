@@ -258,7 +258,7 @@ test('[missing-log-is-no-absence]: a time whose logs are gone is refused, and no
 test('bad input is refused', async () => {
   const { mesh, restore } = await stage()
   const at = mesh.now
-  await expect(restore({})).rejects.toThrow('give the time')
+  await expect(restore({})).rejects.toThrow('give a time')
   await expect(restore({ at: at + 3600_000 })).rejects.toThrow('in the future')
   await expect(restore({ at: at - 3600_000 })).rejects.toThrow('did not exist yet')
   await expect(restore({ at, names: ['a'] } as never)).rejects.toThrow('options.names does not exist')

@@ -1,6 +1,7 @@
 // What indexes refuse: a second actor with a unique value, and a state on which their function fails.
 
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
+import { restoreOne } from '../../node/actors/test-support/restore-one.ts'
 import {
   Actor,
   type ActorClasses,
@@ -176,7 +177,7 @@ test.each([
   expect(await mesh.node.index('User', 'rank').count()).toBe(3)
 })
 
-test('workflows, hooks and rewinds take free values only, and leave no claim behind', async () => {
+test('workflows, hooks and restores take free values only, and leave no claim behind', async () => {
   const { mesh, user, lines } = await stage()
   const [ada, bob] = [user('ada'), user('bob')]
   await ada.setInFlow('turn', { email: 'a' })
@@ -189,11 +190,11 @@ test('workflows, hooks and rewinds take free values only, and leave no claim beh
   await mesh.node.restartActor('User', 'bob')
   expect(lines.join()).toMatch(/onDeactivate failed/)
   expect([(await ada.get()).email, (await bob.get()).email]).toEqual(['z', 'a'])
-  expect(await codeOf(ada.rewind({ record }))).toBe('TAKEN')
-  await mesh.advance('10 minutes') // Without an object, a rewind takes another path.
-  expect(await codeOf(ada.rewind({ record }))).toBe('TAKEN')
+  expect(await codeOf(restoreOne(mesh.node, 'User', 'ada', { record }))).toBe('TAKEN')
+  await mesh.advance('10 minutes') // Without an object, a restore takes another path.
+  expect(await codeOf(restoreOne(mesh.node, 'User', 'ada', { record }))).toBe('TAKEN')
   await bob.quit()
-  await ada.rewind({ record })
+  await restoreOne(mesh.node, 'User', 'ada', { record })
   expect(await codeOf(bob.set({ nick: 'a' }))).toBe('TAKEN')
   await ada.set({ nick: '' })
   await bob.set({ email: 'z', nick: 'a' })

@@ -27,7 +27,6 @@ import {
   encodeWithin,
   endOf,
   endTrial,
-  isRewind,
   optionsOfAdminCall,
   type Replacement,
   replacementIn,
@@ -78,9 +77,9 @@ async function record(job: Job, parts: Parts, signal: AbortSignal): Promise<void
     if (!isMeant) throw noSuchActor(actor)
     return commit(job, now!, endOf(now!, keepName))
   }
-  if (living === undefined && (method === RESTART || isRewind(job.frame))) {
+  if (living === undefined && method === RESTART) {
     if (now?.absence !== 'stopped') throw noSuchActor(actor)
-    throw method === RESTART ? new BadInputError(wasStopped(actor).message) : wasStopped(actor)
+    throw new BadInputError(wasStopped(actor).message)
   }
   if (method !== RESTART) return restore(job, parts, signal)
   const { health } = living!.taskQueue

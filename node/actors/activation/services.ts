@@ -11,7 +11,6 @@ import type { Waits } from '../call/waits.ts'
 import type { Context } from '../execute/context.ts'
 import type { OpenExecutor } from '../execute/executor.ts'
 import type { Shapes } from '../execute/shapes.ts'
-import type { HistoryReader } from '../storage/read/history-reader.ts'
 import type { JournalReader } from '../storage/read/journal-reader.ts'
 import type { RestoredFrom } from '../storage/read/restore.ts'
 import type { JournalWriter } from '../storage/write/journal-writer.ts'
@@ -58,7 +57,6 @@ export interface HostServices {
   readonly mesh: MeshHandle
   readonly journals: JournalWriter
   readonly reader: JournalReader
-  readonly history: HistoryReader
   readonly limits: RuntimeLimits
   readonly slicing: Slicing
   /** Makes references in states and arguments usable. */

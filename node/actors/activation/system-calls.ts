@@ -36,7 +36,7 @@ export interface AdminCallOptions {
   readonly keepName: boolean
 }
 
-/** Options and the number of a record are small. Anything larger is a state, which is decoded only once. */
+/** Options are small. Anything larger is a state, which is decoded only once. */
 const SMALL_BYTES = 64
 
 function smallArgumentOf({ args }: CallFrame): unknown {
@@ -51,8 +51,6 @@ export function optionsOfAdminCall(frame: CallFrame): AdminCallOptions {
   const { force, keepName } = (smallArgumentOf(frame) ?? {}) as Partial<AdminCallOptions>
   return { force: force === true, keepName: keepName === true }
 }
-
-export const isRewind = (frame: CallFrame): boolean => typeof smallArgumentOf(frame) === 'number'
 
 /** The changes that delete an actor. For a provisional one, they also drop the sends of its `onActivate`. */
 export function endOf(log: ActorLog, keepName = isKept(log)): readonly TaskQueueChange[] {
@@ -75,6 +73,8 @@ export interface SentState extends Omit<StoredState, 'state'> {
   readonly partners?: readonly string[] | undefined
   /** Nothing is written. If all checks pass, the call fails with the code {@link FITS}. */
   readonly isTrial?: boolean | undefined
+  /** The actor's own record that had this state, for the history. */
+  readonly record?: number | undefined
 }
 
 export const EXISTS = 'EXISTS'
@@ -94,6 +94,7 @@ const sentState = object<SentState>({
   mayReplace: optional(flag),
   partners: optional(list(text())),
   isTrial: optional(flag),
+  record: optional(count),
 })
 
 export const toSend = ({
@@ -123,23 +124,20 @@ export interface Replacement extends Pick<SentState, 'mayReplace' | 'partners' |
   readonly alarms: readonly TaskQueueChange[]
 }
 
-/** Reads the state that the call names or brings. The current state plays no part. */
+/** Reads the state that the call brings. The current state plays no part. */
 export async function replacementIn(frame: CallFrame, actor: Actor): Promise<Replacement> {
   const { entry, services } = actor
-  const { history, makeRef } = services
+  const { makeRef } = services
   const [source] = decodeUser(frame.args, makeRef) as readonly unknown[]
-  if (typeof source === 'number') {
-    const earlier = await history.stateAt(entry, source, makeRef)
-    return { did: `#rewind ${source}`, stored: await currentOf(actor, earlier), alarms: [] }
-  }
   const sent = tryRead(sentState, source)
-  if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs the number of a record`)
-  const { version, fields, init, alarms = [], mayReplace, partners, isTrial } = sent
+  if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs a state`)
+  const { version, fields, init, alarms = [], mayReplace, partners, isTrial, record } = sent
   const state = decodeUser(sent.state, makeRef) as object
   const stored = await currentOf(actor, { state, version, fields, init })
   const refusal = frame.method === IMPORT ? whySchemaRefuses(actor.info, stored.state) : undefined
   if (refusal !== undefined) throw new BadInputError(refusal)
-  const did = frame.method === IMPORT ? '#restore import' : '#restore backup'
+  const origin = record === undefined ? 'backup' : `record ${record}`
+  const did = `#restore ${frame.method === IMPORT ? 'import' : origin}`
   return { did, stored, alarms, mayReplace, partners, isTrial }
 }
 

@@ -117,7 +117,7 @@ function readableIn(file: string): Buffer {
   return Buffer.concat(found)
 }
 
-test('[key-covers-every-part]: no byte of an archive or a backup shows a type, a name, a state or an identity', async () => {
+test('[key-covers-every-part]: no byte of an archive or a backup shows a type, a name or a state', async () => {
   const [name, note, peer] = [0, 1, 2].map(() => randomBytes(12).toString('hex')) as [string, string, string]
   const shownWith = async (keyed: { key?: string }) => {
     const place = tempDir()
@@ -127,13 +127,11 @@ test('[key-covers-every-part]: no byte of an archive or a backup shows a type, a
     for (let n = 0; n < 20; n++) await node.actor(Notes, name).add(note)
     await archived(node)
     await node.backup(join(place, 'mesh'))
-    await node.backupPeer(join(place, 'peer'))
     await node[CLOSE]()
     const files = objectsIn(place)
     for (const kind of ['timelines/', 'manifests/', '/pages-', '/inventory-'])
       expect(files.join()).toContain(kind)
-    const identity = readFileSync(join(node.dataDir, 'identity.key'))
-    const texts = Object.entries({ type: 'Notes', name, note, peer, identity })
+    const texts = Object.entries({ type: 'Notes', name, note, peer })
     const shownIn = (prefix: string) => {
       const own = files.filter((file) => file.startsWith(prefix))
       const all = Buffer.concat([
@@ -142,22 +140,21 @@ test('[key-covers-every-part]: no byte of an archive or a backup shows a type, a
       ])
       return texts.flatMap(([what, text]) => (all.includes(text) ? what : []))
     }
-    return ['archive', 'mesh', 'peer'].map(shownIn)
+    return ['archive', 'mesh'].map(shownIn)
   }
   const content = ['type', 'name', 'note']
-  expect(await shownWith({})).toEqual([[...content, 'peer'], content, ['identity']])
-  expect(await shownWith({ key })).toEqual([[], [], []])
+  expect(await shownWith({})).toEqual([[...content, 'peer'], content])
+  expect(await shownWith({ key })).toEqual([[], []])
 })
 
-test('[key-refuses-plain]: an archive and each kind of backup is read with its own key, or with none if it has none', async () => {
+test('[key-refuses-plain]: an archive and a backup are read with their own key, or with none if they have none', async () => {
   const sourcesWith = async (keyed: { key?: string }) => {
-    const [archive, mesh, peer] = [tempDir(), join(tempDir(), 'mesh'), join(tempDir(), 'peer')]
+    const [archive, mesh] = [tempDir(), join(tempDir(), 'mesh')]
     const node = await start({ archive: { url: archive, ...keyed } })
     await notes(node).add('good')
     await archived(node)
     await node.backup(mesh)
-    await node.backupPeer(peer)
-    return { node, mesh, all: [archive, mesh, peer] }
+    return { node, mesh, all: [archive, mesh] }
   }
   const [keyed, plain, dataDir] = [await sourcesWith({ key }), await sourcesWith({}), tempDir()]
   for (const url of keyed.all) {
@@ -201,7 +198,6 @@ test('[no-plain-copy-by-accident]: a host that lacks the key writes no backup, a
   await archived(keyless)
   const why = 'keyed has a key for its archive'
   await expect(keyless.backup(file)).rejects.toThrow(why)
-  await expect(keyless.backupPeer(file)).rejects.toThrow(why)
   await keyless.backup(file, { key })
   await expect(keyless.restoreActors(Notes, { source: file })).rejects.toThrow(why)
   await vi.waitFor(() => expect(keyed.status().registryReplicas).toBe(3), 20_000)

@@ -19,11 +19,10 @@ import { inSlices } from '../../../checkpoint/records/slices.ts'
 import { type ActorKey, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
 import type { ArchiveAddress } from '../../api/archive.ts'
-import { ArchiveReader, readSource, Unrestorable } from '../archive/archive-reader.ts'
+import { ArchiveReader, readSource } from '../archive/archive-reader.ts'
 import { lengthOf } from '../archive/moment.ts'
 import { brokenChain, newestFirst } from '../storage/read/restore.ts'
 import { type ActorEntry, entryIn } from '../type/actor-entry.ts'
-import { isPeerBackup } from './peer-backup.ts'
 
 /** The decoded headers of small records take some times as much memory. */
 const PARTITION_BYTES = 16 * 1024 * 1024
@@ -45,15 +44,9 @@ export interface Replayer {
 
 export type PastActor = Replayed & { readonly entry: ActorEntry }
 
-/** Opens a backup, or the timeline of an archive that has that time. Rejects like ArchiveReader. */
-export async function readerOf(objects: ObjectStore, key: Cipher | undefined, at?: number) {
-  if (await isPeerBackup(objects)) throw new Unrestorable('it is the backup of one peer and has no actors')
-  return ArchiveReader.open(objects, key, { at })
-}
-
 /** The newest moment of a backup. Rejects like ArchiveReader. */
 export async function momentIn(objects: ObjectStore, key: Cipher | undefined) {
-  const reader = await readerOf(objects, key)
+  const reader = await ArchiveReader.open(objects, key, {})
   return { reader, moment: await reader.moment() }
 }
 

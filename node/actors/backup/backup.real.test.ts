@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import {
+  cpSync,
   lstatSync,
   mkdtempSync,
   readdirSync,
@@ -17,6 +18,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { CLOSE } from '../../api/close.ts'
 import type { MeshNode, NodeOptions } from '../../api/node.ts'
 import { Actor, createNode, restoreBackup, type Workflow } from '../../index.ts'
+import { restoreOne } from '../test-support/restore-one.ts'
 import { contentOf } from './test-support/rewrite.ts'
 
 const OPENING = 1000
@@ -148,16 +150,18 @@ test('one actor gets its state from the backup, whatever happened to it since', 
   const file = join(tempDir(), 'mesh.backup')
   await node.backup(file)
   await a.pay('2', 'b', 100)
-  await node.restoreActor(file, 'Account', 'a')
+  await restoreOne(node, 'Account', 'a', { source: file })
   expect(await a.look()).toEqual({ balance: OPENING - 100, moves: ['1'] })
   expect((await a.history()).records[0]).toMatchObject({ kind: 'restore', method: 'backup' })
   await node.deleteActor('Account', 'b')
-  await node.restoreActor(file, 'Account', 'b')
+  await restoreOne(node, 'Account', 'b', { source: file })
   expect(await b.look()).toEqual({ balance: OPENING + 100, moves: [] })
   await node.deleteActor('Account', 'b', { keepName: true })
-  await node.restoreActor(file, 'Account', 'b')
+  await restoreOne(node, 'Account', 'b', { source: file })
   expect(await b.look()).toMatchObject({ balance: OPENING + 100 })
-  await expect(node.restoreActor(file, 'Account', 'c')).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  await expect(restoreOne(node, 'Account', 'c', { source: file })).rejects.toMatchObject({
+    code: 'BAD_INPUT',
+  })
 })
 
 test('a damaged or cut off backup, and a directory that is not empty, are refused and stay as they are', async () => {
@@ -183,7 +187,9 @@ test('a damaged or cut off backup, and a directory that is not empty, are refuse
     writeFileSync(file, whole.subarray(0, at))
     await isRefused()
   }
-  await expect(node.restoreActor(file, 'Account', 'a')).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  await expect(restoreOne(node, 'Account', 'a', { source: file })).rejects.toMatchObject({
+    code: 'BAD_INPUT',
+  })
   writeFileSync(file, whole)
   writeFileSync(join(dataDir, 'notes.txt'), 'mine')
   await expect(restoreBackup(file, dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_IN_USE' })
@@ -216,20 +222,30 @@ test('a backup replaces only files, and two backups can be written to one name',
   server.close()
 })
 
-test('a peer whose disk is lost comes back as itself, with its data from the others', async () => {
+test('a peer whose disk is lost comes back as itself from a copy without its store, and gets its data from the others', async () => {
   const nodes = await mesh(3)
   const lost = nodes[1]!
   await lost.actor(Account, 'a').pay('1', 'b', 100)
-  const file = join(tempDir(), 'peer.backup')
-  await lost.backupPeer(file)
   await lost[CLOSE]()
   open.delete(lost)
   const dataDir = tempDir()
-  expect(await restoreBackup(file, dataDir)).toMatchObject({ kind: 'peer', peerId: lost.peerId })
+  cpSync(lost.dataDir, dataDir, { recursive: true, filter: (path) => path !== join(lost.dataDir, 'store') })
+  rmSync(lost.dataDir, { recursive: true })
   const back = await start({ dataDir })
   expect(back.peerId).toBe(lost.peerId)
   await isWhole([nodes[0]!, back, nodes[2]!])
   expect(await back.actor(Account, 'a').look()).toMatchObject({ balance: OPENING - 100 })
+})
+
+test('the peer with the only copy of the registry returns without its store, and the other says what it waits for', async () => {
+  const [first, second] = await mesh(2)
+  await first![CLOSE]()
+  rmSync(join(first!.dataDir, 'store'), { recursive: true })
+  start({ dataDir: first!.dataDir, joinTimeoutMs: 25_000 }).catch(() => {})
+  await vi.waitFor(
+    () => expect(second!.status().warnings.join()).toMatch(/Start the data directory that .* had before/),
+    { timeout: 20_000 },
+  )
 })
 
 /** Answers first and writes later, and has alarms. */
@@ -262,20 +278,6 @@ test('a backup includes unsaved answered calls, alarms and the key-value store',
   expect((await again.kv.get('key'))?.value).toEqual({ deep: [1] })
   await again.resume()
   await vi.waitFor(async () => expect(await again.actor(Notes, 'a').all()).toEqual(['rung']), 20_000)
-})
-
-test('the only peer of a mesh returns without its disk, and says what it waits for', async () => {
-  const only = await start({ name: 'shop' })
-  const file = join(tempDir(), 'peer')
-  await only.backupPeer(file)
-  await only[CLOSE]()
-  const dataDir = join(tempDir(), 'new')
-  await restoreBackup(file, dataDir)
-  const back = await start({ dataDir, name: 'shop' })
-  await vi.waitFor(
-    () => expect(back.status().warnings.join()).toContain('Start the data directory that shop had before'),
-    { timeout: 20_000 },
-  )
 })
 
 test('a backup ends with its node, at once', async () => {
@@ -321,7 +323,7 @@ test.each([
     : node.deleteActor('Watch', 'one'))
   if (what.includes('again')) await watch.wind(-1)
   if (what.includes('throws')) await node.restartActor('Watch', 'one', { force: true })
-  await node.restoreActor(file, 'Watch', 'one')
+  await restoreOne(node, 'Watch', 'one', { source: file })
   expect(await watch.look()).toEqual({ ticks: 5, alarms: [3_600_005] })
 })
 
@@ -341,7 +343,7 @@ test('an actor that was restored after its deletion rings without a call', async
   await node.backup(file)
   await node.deleteActor('Bell', 'one')
   rung = false
-  await node.restoreActor(file, 'Bell', 'one')
+  await restoreOne(node, 'Bell', 'one', { source: file })
   await vi.waitFor(() => expect(rung).toBe(true), 20_000)
 })
 
@@ -420,8 +422,8 @@ test('a workflow goes on in a restored mesh, and in a deleted actor that is rest
   const file = join(tempDir(), 'backup')
   await node.backup(file)
   await node.deleteActor('Order', 'a')
-  await node.restoreActor(file, 'Order', 'a')
-  await node.restoreActor(file, 'Order', 'a')
+  await restoreOne(node, 'Order', 'a', { source: file })
+  await restoreOne(node, 'Order', 'a', { source: file })
   const dataDir = tempDir()
   await restoreBackup(file, dataDir)
   for (const each of [node, await start({ dataDir, actors: { Order } })]) {
@@ -506,7 +508,7 @@ test('a state whose records span several journals is restored, alone and with it
   const file = join(tempDir(), 'backup')
   await node.backup(file)
   await node.deleteActor(Account, 'large')
-  await node.restoreActor(file, Account, 'large')
+  await restoreOne(node, 'Account', 'large', { source: file })
   expect((await node.actor(Account, 'large').look()).moves).toEqual(moves)
 
   const dataDir = tempDir()

@@ -38,14 +38,14 @@ export class Backups {
   }
 
   /** The key for a backup with these options. Throws BadInputError. */
-  keyFor(options: BackupOptions): Cipher | undefined {
+  #keyFor(options: BackupOptions): Cipher | undefined {
     checkNames(options, { key: true }, 'options')
     return keyIn(options, 'options') ?? this.#init.archiveKey()
   }
 
   async write(file: string, options: BackupOptions = {}): Promise<BackupOutcome> {
     checkHost(this.#init.mesh, 'a backup')
-    const key = this.keyFor(options)
+    const key = this.#keyFor(options)
     return this.withMoment((moment, lease) => this.#write(file, key, moment, lease))
   }
 
@@ -100,16 +100,6 @@ export class Backups {
 
   restoreActors(type: string, options: RestoreActorsOptions = {}): Promise<RestoredActors> {
     return restoreActors(this.#init, type, options)
-  }
-
-  /** Rejects if the backup does not have the actor, or the actor fails. */
-  async restoreActor(file: string, type: string, name: string): Promise<void> {
-    const { key } = this.#init.target(type, name)
-    const errors: unknown[] = []
-    const done = await restoreActors(this.#init, type, { source: file, name }, (error) => errors.push(error))
-    if (errors.length > 0) throw errors[0]
-    if (done.changed.count + done.broughtBack.count + done.unchanged.count === 0)
-      throw new BadInputError(`${file} has no actor ${key}`)
   }
 
   async *#scan(journal: JournalEntry, lease: JournalLease): Blocks {

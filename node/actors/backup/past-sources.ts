@@ -2,9 +2,11 @@
 // archive of the mesh, or in a source that somebody has named.
 
 import { StoreUnavailable } from '../../../checkpoint/archive/object-store.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
 import { stampAt } from '../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../mesh/registry/types.ts'
 import { BadInputError } from '../../api/errors.ts'
+import type { Directory } from '../admin/directory.ts'
 import { type ArchiveReader, iso, reachOf, Unrestorable } from '../archive/archive-reader.ts'
 import { lengthOf, type Moment, MomentGone } from '../archive/moment.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
@@ -15,6 +17,11 @@ import { momentOnDisks, patiently, presentMoment } from './present.ts'
 const AHEAD_MS = 10_000
 /** A journal ends, or a host is recovered, within this time. */
 const PATIENCE_MS = 30_000
+
+/** Where a restore reads the earlier states. */
+export interface Past extends Pick<PastActors, 'bytes' | 'journalsOf' | 'locate' | 'read'> {
+  readonly moment: { readonly at: number }
+}
 
 export class PastSources {
   readonly #parts: RuntimeParts
@@ -49,6 +56,22 @@ export class PastSources {
     // All actors would count as created since.
     if (moment.registry.stamp === 0) throw new BadInputError(`the mesh did not exist yet at ${iso(time)}`)
     return new PastActors(this.#parts, moment, (journal) => this.#find(journal, time))
+  }
+
+  /** One actor after one of its records. The state is read here, so there are no journals to search. */
+  atRecord(directory: Directory, actor: ActorKey, record: number): Promise<Past> {
+    const { history, makeRef } = this.#parts
+    return patiently(this.#parts, PATIENCE_MS, async () => {
+      const entry = await directory.entryOf(actor)
+      const then = await history.stateAt(entry, record, makeRef)
+      return {
+        moment: { at: then.at },
+        bytes: 0,
+        journalsOf: () => [],
+        locate: async () => [],
+        read: async () => new Map([[actor, { ...then, entry }]]),
+      }
+    })
   }
 
   #opened(time: number | undefined): Promise<ArchiveReader | undefined> {

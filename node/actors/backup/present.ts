@@ -69,11 +69,11 @@ export async function momentOnDisks(parts: RuntimeParts, stamp: number): Promise
 }
 
 /** Repeats `find` while the mesh is unavailable, as it is until a lost host is recovered. */
-export async function patiently(
+export async function patiently<Found>(
   { clock, checkOpen }: RuntimeParts,
   patienceMs: number,
-  find: () => Promise<Moment>,
-): Promise<Moment> {
+  find: () => Promise<Found>,
+): Promise<Found> {
   const until = clock.now() + patienceMs
   for (const pause = new Backoff(50, 1000); ; await sleep(clock, pause.next())) {
     checkOpen()

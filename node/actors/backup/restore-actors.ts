@@ -7,6 +7,8 @@
 //     Ada    "-5, send to Bob"   │              "answered"        restored: -5
 //     Bob                        │    "+5"                        restored: nothing, so he gets the send once more
 //
+// For one actor, a record of its history can stand in for the earlier moment.
+//
 // - [compare-before-writing] All that a restore needs is read before its first change.
 // - [sends-in-flight-arrive] A send between two restored actors is delivered again if the moment has it in the outbox of its
 //   sender, and not in the table of its target. That happens last. A second restore first takes it back, so it never counts twice.
@@ -41,15 +43,16 @@ import type {
 } from '../../api/restoring.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { currentOf, FITS, type SentState, toSend } from '../activation/system-calls.ts'
-import { type ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'
+import type { Directory } from '../admin/directory.ts'
+import { ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'
 import { lengthOf } from '../archive/moment.ts'
 import { MAX_NAME, type Target } from '../call/target.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { setTo } from '../task-queue/alarms.ts'
 import { KV_TYPE, RESTORE, refuseReserved } from '../type/reserved.ts'
-import { type PastActor, readerOf } from './backed-up-actors.ts'
+import type { PastActor } from './backed-up-actors.ts'
 import { type Found, type Named, namesIn, PastActors } from './past-actors.ts'
-import { PastSources, wholeMomentIn } from './past-sources.ts'
+import { type Past, PastSources, wholeMomentIn } from './past-sources.ts'
 
 /** Actors are read in batches with about so many bytes of records. Their sizes are not known before, so the first is small. */
 const BATCH = { first: 16, most: 4096, bytes: 16 * 1024 * 1024 }
@@ -68,6 +71,7 @@ const EXAMPLES = { actors: 3, fields: 3, length: 70 }
 
 const OPTIONS: Record<keyof RestoreActorsOptions, true> = {
   at: true,
+  record: true,
   name: true,
   prefix: true,
   gt: true,
@@ -82,18 +86,18 @@ const OPTIONS: Record<keyof RestoreActorsOptions, true> = {
 
 export interface RestoringParts extends RuntimeParts {
   readonly target: (type: string, name: string) => Target
+  readonly directory: Directory
   readonly remove: (target: Target, keepName: boolean) => Promise<void>
   readonly openArchive: (at?: number) => Promise<ArchiveReader | undefined>
   /** `Archiver.key` */
   readonly archiveKey: () => Cipher | undefined
 }
 
-/** `node.restoreActors`. `onFailure` gets the error of each actor that fails. */
+/** `node.restoreActors`. */
 export async function restoreActors(
   parts: RestoringParts,
   type: string,
   options: RestoreActorsOptions,
-  onFailure: (error: unknown) => void = () => {},
 ): Promise<RestoredActors> {
   const { mesh } = parts
   checkHost(mesh, 'restoring actors')
@@ -109,18 +113,27 @@ export async function restoreActors(
       'the key-value store cannot go back, because its versions never repeat. Restore the mesh into another directory, and copy the keys from there',
     )
   refuseReserved(type)
-  const { source } = options
+  const { source, record, name } = options
   const [at, span] = [timeOption(options.at), spanOfNames(type, options)]
-  if (at === undefined && source === undefined)
-    throw new BadInputError('give the time to go back to as `at`, or a backup as `source`')
+  if ((at === undefined && source === undefined) === (record === undefined))
+    throw new BadInputError(
+      'say where to go back to: give a time as `at` or a backup as `source`, or else the number of a `record`',
+    )
+  if (record !== undefined && name === undefined)
+    throw new BadInputError('each actor numbers its own records: with `record`, give the `name` of one actor')
   const sources = new PastSources(parts, parts.openArchive)
-  const restore = (past: PastActors, present: PastActors): Promise<RestoredActors> =>
-    new Restore({ parts, type, span, options, past, present, onFailure }).run()
+  const restore = (past: Past, present: PastActors): Promise<RestoredActors> =>
+    new Restore({ parts, type, span, options, past, present }).run()
   try {
+    if (record !== undefined)
+      return await restore(
+        await sources.atRecord(parts.directory, parts.target(type, name!).key, record),
+        await sources.present(type),
+      )
     const present = await sources.present(type)
     if (source === undefined) return await restore(await sources.at(at!, present.moment), present)
     return await readSource(source, 'restored', async (objects, key) => {
-      const reader = await readerOf(objects, key ?? parts.archiveKey(), at)
+      const reader = await ArchiveReader.open(objects, key ?? parts.archiveKey(), { at })
       const moment = await wholeMomentIn(reader, at)
       return restore(
         new PastActors(parts, moment, async (each) => reader.log(each.key, lengthOf(each))),
@@ -176,9 +189,8 @@ interface RestoreInit {
   readonly type: string
   readonly span: NameSpan
   readonly options: RestoreActorsOptions
-  readonly past: PastActors
+  readonly past: Past
   readonly present: PastActors
-  readonly onFailure: (error: unknown) => void
 }
 
 class Restore {
@@ -286,7 +298,7 @@ class Restore {
     const wanted = await this.#inPresentShape(then)
     const isSameLife = exists(now) && now.entry.incarnation === then.entry.incarnation
     const alarms = isSameLife || now instanceof Error ? [] : plansOf(then)
-    const sent = { ...toSend(then), alarms }
+    const sent = { ...toSend(then), alarms, record: this.#init.options.record }
     if (now instanceof Error) return { kind: 'changed', name, sent }
     if (!exists(now)) return { kind: 'broughtBack', name, sent }
     const isAlike = (stored: Stored): boolean =>
@@ -448,7 +460,6 @@ class Restore {
     const code = error instanceof MeshError ? error.code : 'BAD_INPUT'
     this.#failed.add(name)
     this.#tallies.failed.add({ name, code, why: context + reasonOf(error) })
-    this.#init.onFailure(error)
   }
 
   #advance(what: 'compared' | 'written', by: number): void {

@@ -83,7 +83,6 @@ export async function foundRestoredMesh(
   const all = [hardState(key, 'registry', term), ...logs]
   await store.persist({ pointer, logs: Object.fromEntries(all.map((each) => [each.key, each])) })
   return {
-    kind: 'mesh',
     peerId: self,
     meshId: key,
     at,

@@ -6,7 +6,7 @@ import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { BadInputError } from '../../api/errors.ts'
-import type { ActorHistory, HistoryOptions, RewindOptions } from '../../api/history.ts'
+import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Presence, PresenceIdentity, Watch } from '../../api/watch.ts'
@@ -19,7 +19,6 @@ export interface Invoke {
   presence(value: unknown, options: CallOptions, identity?: PresenceIdentity): Presence
   status(): ActorStatus | undefined
   history(options?: HistoryOptions): Promise<ActorHistory>
-  rewind(from: RewindOptions, options: CallOptions): Promise<number>
 }
 
 /**
@@ -55,7 +54,6 @@ export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions
     ['presence', (value: unknown, identity?: PresenceIdentity) => invoke.presence(value, options, identity)],
     ['status', () => invoke.status()],
     ['history', (more?: HistoryOptions) => invoke.history(more ?? {})],
-    ['rewind', (from: RewindOptions) => invoke.rewind({ ...from }, options)],
     ['toString', () => `[actor ${key}]`],
     ['send', makeWay('send', invoke, options)],
     ['watch', makeWay('watch', invoke, options)],

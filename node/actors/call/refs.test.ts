@@ -65,7 +65,6 @@ const nobody = {
   send: () => Promise.resolve(),
   status: () => undefined,
   history: never,
-  rewind: never,
   watch: never,
   presence: never,
 }

@@ -56,7 +56,6 @@ const NOWHERE: Invoke = {
   call: never,
   send: never,
   history: never,
-  rewind: never,
   watch: refuse,
   presence: refuse,
   status: () => undefined,

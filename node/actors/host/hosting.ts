@@ -35,16 +35,7 @@ import type { HostInit } from './residents.ts'
 export interface PeerParts
   extends Pick<
     HostInit,
-    | 'mesh'
-    | 'clock'
-    | 'reader'
-    | 'history'
-    | 'types'
-    | 'limits'
-    | 'events'
-    | 'makeRef'
-    | 'heapUsed'
-    | 'shapes'
+    'mesh' | 'clock' | 'reader' | 'types' | 'limits' | 'events' | 'makeRef' | 'heapUsed' | 'shapes'
   > {
   /** Lets other work run between two slices of long work. */
   readonly pause: () => Promise<void>

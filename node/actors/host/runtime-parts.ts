@@ -5,6 +5,7 @@ import type { CallServices } from '../call/call-services.ts'
 import type { Client } from '../call/client.ts'
 import type { Inventories } from '../storage/inventory/inventories.ts'
 import type { PastLogs } from '../storage/past/past-logs.ts'
+import type { HistoryReader } from '../storage/read/history-reader.ts'
 import type { JournalCopies } from '../storage/read/journal-copies.ts'
 import type { Hosting, PeerParts } from './hosting.ts'
 
@@ -12,6 +13,7 @@ export interface RuntimeParts extends PeerParts, Pick<CallServices, 'closed' | '
   readonly store: LogStore
   readonly inventories: Inventories
   readonly pastLogs: PastLogs
+  readonly history: HistoryReader
   readonly journalCopies: JournalCopies
   readonly client: Client
   /** The host and journals of the current boot. */

@@ -146,10 +146,6 @@ export class Isolated extends Actor<Kept> {
     const { records } = await this.context.actor(Plain, name).history()
     return [value, swapped, await kv.keys(name), records.some(({ method }) => method === 'add')]
   }
-  async restoreTo(name: string, record: number): Promise<number> {
-    await this.context.actor(Plain, name).rewind({ record })
-    return this.context.actor(Plain, name).add(0)
-  }
 
   spin(): void {
     for (;;);

@@ -86,7 +86,7 @@ test.each(OF_THE_RUNTIME)('%s can be called or sent by no actor', async (method)
   await mesh.await(account.sendOther(method)).catch(() => {})
   await mesh.clock.run(1000)
   const { records } = await mesh.await(mesh.node('host').runtime.ref('Account', 'other').history())
-  expect(records.map(({ kind }) => kind)).not.toContain('rewind')
+  expect(records.map(({ kind }) => kind)).not.toContain('restore')
 })
 
 test('inherited methods can be called, and alarms can call methods that others cannot', async () => {

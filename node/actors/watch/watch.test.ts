@@ -12,6 +12,7 @@ import type { ActorOptions } from '../../api/actor-options.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
 import { type InternalOptions, ON_COST } from '../call/internal-options.ts'
 import { readWatchFrame, type ToHost, type ToWatcher } from '../messages/watch-frames.ts'
+import { restoreOne } from '../test-support/restore-one.ts'
 import { asRelay } from './reader.ts'
 
 let runs = 0
@@ -437,7 +438,7 @@ describe('the life of the actor', () => {
     await mesh.await(room.post('second'))
     const seen = see(room.watch.count())
     await mesh.untilTrue(() => mesh.node(host).runtime.passive === 1)
-    await mesh.await(room.rewind({ record }))
+    await mesh.await(restoreOne(mesh.node(host).runtime.backups, 'Room', 'x', { record }))
     await run(200)
     expect([seen.values, seen.last?.restarts]).toEqual([[2, 1], 0])
   })
@@ -540,7 +541,7 @@ describe('the end', () => {
     tap(mesh, host, ({ kind }) => [kind === 'over' ? 500 : 0])
     await mesh.await(at(host).post('second'))
     await run(50)
-    await mesh.await(at(host).rewind({ record }))
+    await mesh.await(restoreOne(mesh.node(host).runtime.backups, 'Room', 'x', { record }))
     const late = see(room.watch.atMost(1))
     await run(1500)
     expect(early.last?.isOver).toBe(true)

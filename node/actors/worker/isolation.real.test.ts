@@ -172,7 +172,6 @@ describe.each([
     const name = `reached ${type.name}`
     const refused = { ok: false, current: { key: name, value: { value: 7 }, version: 1 } }
     expect(await actor.reach(name)).toEqual([7, refused, [name], true])
-    expect(await actor.restoreTo(name, 1)).toBe(0)
   })
 
   test('its own history', async () => {
@@ -181,7 +180,7 @@ describe.each([
     const { records } = await actor.history()
     expect(records.filter(({ method }) => method === 'add')).toHaveLength(3)
     const [, second] = records
-    await actor.rewind({ record: second!.record })
+    await node.restoreActors(type, { name: 'history', record: second!.record })
     expect(await actor.add(10)).toBe(13)
   })
 })
@@ -199,7 +198,7 @@ describe.each([
     expect(await actor.look()).toEqual({ total: 1, seen: [['a', 1]], starts: [true] })
     expect(await actor.add('c', 2)).toBe(3)
     const { records } = await actor.history()
-    await actor.rewind({ record: records[1]!.record })
+    await node.restoreActors(type, { name: 'fields', record: records[1]!.record })
     expect(await actor.look()).toMatchObject({ total: 1, seen: [['a', 1]] })
   })
 

@@ -10,7 +10,6 @@ import type { ChangesOptions } from '../../api/indexes.ts'
 import type { AlarmTime } from '../../api/running-call.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
-import type { Invoke } from '../call/ref.ts'
 import type { FlowScope } from '../call/scope.ts'
 import type { ContextData } from '../execute/context.ts'
 import type { Invocation, Outcome } from '../execute/executor.ts'
@@ -91,9 +90,6 @@ interface OfIndex {
 /** The options that can be sent. The worker side handles the signal itself. */
 export type PlainOptions = Omit<CallOptions, 'signal'>
 
-/** Methods of a reference that are no calls of the actor's class. */
-export type RefMember = keyof Pick<Invoke, 'history' | 'rewind'>
-
 /** Requests to the task queue of a run. */
 export type SyncRequest =
   | {
@@ -137,7 +133,7 @@ export type FromWorker =
   | { readonly t: 'detach'; readonly run: number }
   | { readonly t: 'done'; readonly run: number; readonly outcome: Outcome }
   | ({ readonly t: 'call' | 'send' | 'watch' } & Calling)
-  | ({ readonly t: 'member' } & Calling & { readonly method: RefMember })
+  | ({ readonly t: 'history' } & Calling)
   /** Without a selection, it requests the status. */
   | (OfIndex &
       Pick<Calling, 'run' | 'options'> & { readonly t: 'query'; readonly selection: Selection | undefined })

@@ -216,9 +216,7 @@ export class PeerProxy {
       watch: (method, args, options) => this.#watch(target, method, args, options),
       presence: refusePresence,
       history: async (options) =>
-        (await this.#call(target, 'history', [options], {}, 'member')) as ActorHistory,
-      rewind: async (from, options) =>
-        (await this.#call(target, 'rewind', [from], options, 'member')) as number,
+        (await this.#call(target, 'history', [options], {}, 'history')) as ActorHistory,
       status: () => this.#ask({ t: 'status', target }) as ActorStatus | undefined,
     })
   }
@@ -228,7 +226,7 @@ export class PeerProxy {
     method: string,
     args: readonly unknown[],
     options: CallOptions,
-    t: 'call' | 'member' = 'call',
+    t: 'call' | 'history' = 'call',
   ): Promise<unknown> {
     const value = await this.#await(t, target, method, args, options)
     return decodeUser(value!, this.makeRef)
@@ -236,7 +234,7 @@ export class PeerProxy {
 
   /** Throws at once for arguments that cannot be sent. */
   #await(
-    t: 'call' | 'send' | 'member',
+    t: 'call' | 'send' | 'history',
     target: Referent,
     method: string,
     args: readonly unknown[],

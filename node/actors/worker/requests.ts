@@ -5,12 +5,12 @@ import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/code
 import { type MakeRef, Reference, type Referent } from '../../../checkpoint/records/reference.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { StateError } from '../../api/errors.ts'
+import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
 import type { Change, ChangesOptions, QueryOptions } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Watch } from '../../api/watch.ts'
 import type { InvokeIndex } from '../call/index-ref.ts'
-import type { Invoke } from '../call/ref.ts'
 import type { CallScope, TaskQueueView } from '../call/scope.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import {
@@ -19,7 +19,6 @@ import {
   type FromWorker,
   moved,
   own,
-  type RefMember,
   type SyncRequest,
   type ToWorker,
 } from './messages.ts'
@@ -33,7 +32,7 @@ export interface PeerCalls {
   index(type: string, name: string): InvokeIndex
   states(type: string, names: readonly string[], options: QueryOptions): Promise<unknown>
   changes(type: string, options: ChangesOptions): AsyncIterable<Change>
-  members(target: Referent): Pick<Invoke, RefMember>
+  history(target: Referent, options: HistoryOptions | undefined): Promise<ActorHistory>
   status(target: Referent): ActorStatus | undefined
 }
 
@@ -69,7 +68,7 @@ export class WorkerRequests {
     switch (message.t) {
       case 'call':
       case 'send':
-      case 'member':
+      case 'history':
         return this.#settle(
           message.call,
           this.#inScope(message.run, () => this.#call(message)),
@@ -128,9 +127,9 @@ export class WorkerRequests {
     const { t, target, method, args } = calling
     const options = this.#abortable(calling)
     if (t === 'send') return calls.send(target, method, args, options).then(nothing)
-    if (t !== 'member') return calls.call(target, method, args, options)
-    const [argument] = decodeUser(args, asReference) as [never]
-    return encodeUser(await calls.members(target)[method](argument, options), 'result')
+    if (t !== 'history') return calls.call(target, method, args, options)
+    const [range] = decodeUser(args, asReference) as [HistoryOptions?]
+    return encodeUser(await calls.history(target, range), 'result')
   }
 
   #abortable({ call, options }: Pick<Calling, 'call' | 'options'>): CallOptions {

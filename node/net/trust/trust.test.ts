@@ -7,7 +7,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import { peerId } from '../../../mesh/ids.ts'
 import { NAMED_ANCESTORS } from '../../../mesh/lineage.ts'
 import { CLOSE } from '../../api/close.ts'
-import { type MeshNode, restoreBackup } from '../../index.ts'
+import type { MeshNode } from '../../index.ts'
 import { Gossip } from '../transport/gossip.ts'
 import { loadIdentity } from '../transport/identity.ts'
 import { decodeInvite } from '../transport/invite.ts'
@@ -28,7 +28,6 @@ import {
   secretOf,
   soon,
   start,
-  tempDir,
 } from './test-support/nodes.ts'
 
 const attackers = new Peers()
@@ -306,7 +305,7 @@ describe('an expulsion', () => {
     expect(codes).not.toContain('STOPPED')
   })
 
-  test('holds for a peer that is restored from a later backup, or has lost its list of members', async () => {
+  test('holds for a peer that has lost its list of members', async () => {
     const [a, b] = await meshWith('admin')
     const x = await start({ name: 'x', invite: await a.invite(), ...guest })
     await isWhole([a, b, x])
@@ -318,16 +317,9 @@ describe('an expulsion', () => {
       trust: showing(createSecret(), undefined, meshKey),
     })
     await isWhole([a, b])
-    const [file, restored] = [join(tempDir(), 'backup'), tempDir()]
-    await b.backupPeer(file)
     await Promise.all([a[CLOSE](), b[CLOSE]()])
-    await restoreBackup(file, restored)
     rmSync(join(b.dataDir, 'access.json'))
-    for (const dataDir of [restored, b.dataDir]) {
-      const node = await start({ dataDir })
-      expect(await meets(lurking, node)).toBe('UNREACHABLE')
-      await node[CLOSE]()
-    }
+    expect(await meets(lurking, await start({ dataDir: b.dataDir }))).toBe('UNREACHABLE')
   })
 
   test('[recheck-guests]: ends a connection that the peer keeps without a link', async () => {

@@ -92,12 +92,12 @@ test('a request without a result is answered with an empty object', async () => 
 
 test('the client has the types of the table, and the server refuses the same bodies', async () => {
   const { client } = await serve()
-  expectTypeOf<AnswerOf<'POST /v1/rewind'>>().toEqualTypeOf<{ record: number }>()
+  expectTypeOf<AnswerOf<'POST /v1/leave'>>().toEqualTypeOf<{ handedOver: boolean }>()
   const refused = [
     // @ts-expect-error it has no body
     client.send('POST /v1/delete'),
     // @ts-expect-error `record` is missing
-    client.send('POST /v1/rewind', { type: 'A', name: 'a' }),
+    client.send('POST /v1/restore-record', { type: 'A', name: 'a' }),
     // @ts-expect-error a text is no number
     client.send('POST /v1/history', { type: 'A', name: 'a', limit: '3' }),
   ]

@@ -18,7 +18,7 @@ import {
 } from '../../../checkpoint/shapes.ts'
 import { LARGEST_PAGE } from '../../api/actor-list.ts'
 import type { CLOSE } from '../../api/close.ts'
-import { CallCancelledError } from '../../api/errors.ts'
+import { CallCancelledError, MeshError } from '../../api/errors.ts'
 import type { IndexRange } from '../../api/indexes.ts'
 import type { KvEntry } from '../../api/kv.ts'
 import type { MeshNode } from '../../api/node.ts'
@@ -75,10 +75,8 @@ export type ControlledNode = Pick<
   | 'migrations'
   | 'erase'
   | 'backup'
-  | 'backupPeer'
   | 'verifyArchive'
   | 'takeOverArchive'
-  | 'restoreActor'
   | 'restoreActors'
   | 'importActor'
   | 'rescueRegistry'
@@ -269,12 +267,6 @@ export const ROUTES = {
     CALL_MS,
     (node, { type, name, ...page }) => node.actor(type, name).history(page),
   ),
-  /** Answers with the number of the new record. */
-  'POST /v1/rewind': operation(
-    { ...actor, record: positive },
-    CALL_MS,
-    async (node, { type, name, ...from }) => ({ record: await node.actor(type, name).rewind(from) }),
-  ),
 
   'POST /v1/dead-letters': operation(
     { actor: optional(filled), ids: optional(ids), limit: optional(positive) },
@@ -331,18 +323,22 @@ export const ROUTES = {
     (node, { check, all }) => node.erase({ check, all }),
   ),
   'POST /v1/backup': operation(backup, COPY_MS, (node, { file, key }) => node.backup(file, keyOption(key))),
-  'POST /v1/backup-peer': operation(backup, ANSWER_MS, (node, { file, key }) =>
-    node.backupPeer(file, keyOption(key)),
-  ),
   'POST /v1/archive/take-over': operation({}, GIVE_UP_MS, (node) => node.takeOverArchive()),
-  'POST /v1/restore-actor': operation({ ...actor, file }, COPY_MS, (node, { file, type, name }) =>
-    node.restoreActor(file, type, name),
+  /** For the dashboard, which may neither name a source nor touch more than one actor. */
+  'POST /v1/restore-record': operation(
+    { ...actor, record: positive },
+    CALL_MS,
+    async (node, { type, ...from }) => {
+      const [failure] = (await node.restoreActors(type, from)).failed.first
+      if (failure !== undefined) throw new MeshError(failure.code, failure.why)
+    },
   ),
   'POST /v1/restore-actors': operation(
     {
       id: filled,
       type: filled,
       at: optional(number),
+      record: optional(positive),
       name: someName,
       prefix: someName,
       gte: someName,

@@ -183,14 +183,14 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await writes.first().click()
     await see('"first" → "second"')
     await writes.nth(1).click()
-    await page.getByRole('button', { name: 'Rewind' }).click()
+    await page.getByRole('button', { name: 'Restore' }).click()
     await see('Give Note/a its state of record')
-    expect(changes.filter((text) => text.includes('rewind to'))).toEqual([])
+    expect(changes.filter((text) => text.includes('restore record'))).toEqual([])
     await page.getByRole('button', { name: 'Yes' }).click()
-    await see('rewound to')
+    await see('restored to record')
     await see('text: "first"')
     expect(changes.join()).toMatch(
-      /call write of Note\/a.*rewind to record \d+ of Note\/a, asked from 127\.0\.0\.1/,
+      /call write of Note\/a.*restore record \d+ of Note\/a, asked from 127\.0\.0\.1/,
     )
     expect(changes.filter((text) => text.includes('call write'))).toHaveLength(1)
     expect(changes.join()).not.toMatch(/\bsecond\b/)

@@ -77,7 +77,7 @@ const READS: ReadonlySet<string> = new Set<Route>([
 /** What changes something, and is logged. */
 const CHANGES: ReadonlySet<string> = new Set<Route>([
   'POST /v1/call',
-  'POST /v1/rewind',
+  'POST /v1/restore-record',
   'POST /v1/restart',
   'POST /v1/dead-letters/retry',
   'POST /v1/dead-letters/drop',
@@ -210,7 +210,7 @@ function inWords(path: string, body: unknown, from = 'this machine'): string {
   }
   const what = {
     call: `call ${method} of`,
-    rewind: `rewind to record ${record} of`,
+    'restore-record': `restore record ${record} of`,
     restart: 'restart',
   }
   return `dashboard: ${what[route as keyof typeof what]} ${type}/${name}, asked from ${from}`

@@ -75,7 +75,7 @@ describe.each(['attach', 'fetch'])('HTTP through %s', (way) => {
 
   it('refuses each kind of wrong request, and changes nothing', async () => {
     const { ask, mesh, errors } = await start()
-    const hidden = ['clear', '_clear', 'nothing', 'constructor', '__proto__', 'rewind', 'say/more']
+    const hidden = ['clear', '_clear', 'nothing', 'constructor', '__proto__', 'history', 'say/more']
     const wrong: [number, string, ...Parameters<typeof ask>][] = [
       ...hidden.map((name): (typeof wrong)[0] => [404, 'NOT_FOUND', `Room/lobby/${name}`, '[]']),
       [404, 'NOT_FOUND', '__proto__/lobby/say', '[]'],

@@ -33,7 +33,7 @@ const body = Buffer.from(
 const routes = [
   'GET /v1/status',
   ...[
-    'call create stop kill delete history state explain restore rescue recover backup restore-actor',
+    'call create stop kill delete history state explain restore rescue recover backup restore-actors',
     'invite withdraw rotate expel role',
   ]
     .flatMap((names) => names.split(' '))

@@ -8,6 +8,7 @@ import { inspect } from 'node:util'
 import { zstdCompressSync } from 'node:zlib'
 import Hypercore from 'hypercore'
 import Verifier from 'hypercore/lib/verifier.js'
+import { BackupFile } from '../../../checkpoint/archive/backup-file.ts'
 import { Catalog } from '../../../checkpoint/archive/catalog.ts'
 import { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import { MemoryObjects } from '../../../checkpoint/archive/object-store.ts'
@@ -53,7 +54,6 @@ import { readAhead } from '../../../checkpoint/store/write-ahead-file.ts'
 import type { ActorKey, BootId, LogKey, StoreId } from '../../../mesh/ids.ts'
 import type { Pointer } from '../../../mesh/log-types.ts'
 import { reachOf, readSource } from '../../../node/actors/archive/archive-reader.ts'
-import { type PeerBackup, readPeerBackup, writePeerBackup } from '../../../node/actors/backup/peer-backup.ts'
 import { BadInputError } from '../../../node/api/errors.ts'
 import * as samples from '../../../node/net/transport/test-support/samples.ts'
 import * as envelopes from '../envelopes.ts'
@@ -210,15 +210,6 @@ const ahead = Buffer.concat(
   [[key, proofs[0]!], [key]].flatMap((payload) => [entryHeader(Buffer.from('AMW1'), 0, payload), ...payload]),
 )
 
-const ofPeer = {
-  at: 1,
-  identity: none,
-  secret: none,
-  pointer,
-  ancestors: pointer?.lineage.ancestors,
-  peers,
-} as PeerBackup
-
 const segment = await SegmentFile.draft(
   tmpdir(),
   Hypercore.key(manifestOf(publicKey)).toString('hex') as LogKey,
@@ -226,7 +217,11 @@ const segment = await SegmentFile.draft(
 )
 await segment.ingest(signed.slice(0, 1))
 
-const backup = await written((file) => writePeerBackup(file, ofPeer, undefined))
+const backup = await written((file) =>
+  BackupFile.write(file, (objects) =>
+    new PartStore(objects, '', undefined).putValue('value', { pointer, peers }),
+  ),
+)
 
 const FIRST_MANIFEST = 'manifests/0000000001'
 const archive = new PartStore(new MemoryObjects(), '', undefined)
@@ -331,7 +326,10 @@ export const stored: Targets = {
     seeds: [backup],
     share: 10,
     refusal: BadInputError,
-    read: (bytes) => readSource(asFile(bytes), 'read', (objects) => readPeerBackup(objects, undefined)),
+    read: (bytes) =>
+      readSource(asFile(bytes), 'read', (objects) =>
+        new PartStore(objects, '', undefined).getValue('value', (value) => value),
+      ),
   }),
   manifests: target({ seeds: [copy(manifest)], share: 30, read: readManifest }),
 }

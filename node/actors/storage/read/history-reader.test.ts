@@ -7,6 +7,7 @@ import type { ActorRef } from '../../../api/actor.ts'
 import { Actor } from '../../../api/actor.ts'
 import type { ActorOptions } from '../../../api/actor-options.ts'
 import { BadInputError } from '../../../api/errors.ts'
+import { restoreOne } from '../../test-support/restore-one.ts'
 
 class Diary extends Actor<{ lines: string[] }> {
   static readonly options: ActorOptions = { readOnly: ['all'] }
@@ -157,7 +158,9 @@ describe('history', () => {
     const later = await mesh.await(diary(mesh, at!).history())
     expect(later.missing.at(-1)!.from).toBe(1)
     expect(later.records.length).toBeGreaterThan(0)
-    await expect(mesh.await(diary(mesh, at!).rewind({ record: 2 }))).rejects.toThrow('is not kept')
+    await expect(
+      mesh.await(restoreOne(mesh.node(at!).runtime.backups, 'Diary', 'x', { record: 2 })),
+    ).rejects.toThrow('is not kept')
   })
 
   test('names the parts that cannot be read at present', async () => {
@@ -179,7 +182,11 @@ describe('history', () => {
     await mesh.await(diary(mesh, 'a').write('one'))
     const closed = diary(mesh, 'b')
     mesh.node('b').runtime.close()
-    const asked = [closed.history(), closed.rewind({ record: 1 }), closed.all()]
+    const asked = [
+      closed.history(),
+      restoreOne(mesh.node('b').runtime.backups, 'Diary', 'x', { record: 1 }),
+      closed.all(),
+    ]
     for (const { reason } of (await Promise.allSettled(asked)) as readonly PromiseRejectedResult[])
       expect(reason).toMatchObject({
         code: 'MESH_UNAVAILABLE',
@@ -198,21 +205,21 @@ describe('history', () => {
   })
 })
 
-describe('rewind', () => {
+describe('a restore to a record', () => {
   test('writes an earlier state as a new record, and erases nothing', async () => {
     const mesh = await peers('abcd')
     for (const line of ['one', 'two', 'three']) await mesh.await(diary(mesh, 'a').write(line))
-    expect(await mesh.await(diary(mesh, 'b').rewind({ record: 3 }))).toBe(5)
+    await mesh.await(restoreOne(mesh.node('b').runtime.backups, 'Diary', 'x', { record: 3 }))
     expect(await mesh.await(diary(mesh, 'c').all())).toEqual(['one', 'two'])
     expect(await mesh.await(diary(mesh, 'c').write('other'))).toBe(3)
-    expect(await mesh.await(diary(mesh, 'b').rewind({ record: 4 }))).toBe(7)
+    await mesh.await(restoreOne(mesh.node('b').runtime.backups, 'Diary', 'x', { record: 4 }))
     expect(await mesh.await(diary(mesh, 'c').all())).toEqual(['one', 'two', 'three'])
     const { records, unreadable } = await mesh.await(diary(mesh, 'd').history())
     expect(unreadable).toEqual([])
     expect(records.map(({ kind, method }) => `${kind} ${method}`)).toEqual([
-      'rewind 4',
+      'restore record 4',
       'call write',
-      'rewind 3',
+      'restore record 3',
       'call write',
       'call write',
       'call write',
@@ -227,11 +234,10 @@ describe('rewind', () => {
       for (const line of ['one', 'two', 'three']) await mesh.await(diary(mesh, 'a').write(line))
       const owner = host(mesh)
       const [at] = others(mesh, owner)
-      const restoring = diary(mesh, at!).rewind({ record: 2 })
-      const next = diary(mesh, at!).write('next')
+      const restoring = restoreOne(mesh.node(at!).runtime.backups, 'Diary', 'x', { record: 2 })
       mesh.clock.set(seed * 2, () => mesh.crash(owner))
       const outcome = await mesh.await(restoring.then(String, (error: Error) => error))
-      await mesh.await(next)
+      await mesh.await(diary(mesh, at!).write('next'))
       // If the journal was removed, the record may be gone. Then nothing was changed.
       const before = outcome instanceof BadInputError ? ['one', 'two', 'three'] : ['one']
       expect(await mesh.await(diary(mesh, at!).all())).toEqual([...before, 'next'])
@@ -242,7 +248,9 @@ describe('rewind', () => {
     const mesh = await peers('abc')
     await mesh.await(diary(mesh, 'a').write('one'))
     for (const record of [0, 3, 99, Number.NaN])
-      await expect(mesh.await(diary(mesh, 'a').rewind({ record }))).rejects.toMatchObject({
+      await expect(
+        mesh.await(restoreOne(mesh.node('a').runtime.backups, 'Diary', 'x', { record })),
+      ).rejects.toMatchObject({
         code: 'BAD_INPUT',
       })
     expect(await mesh.await(diary(mesh, 'a').all())).toEqual(['one'])
@@ -253,7 +261,7 @@ test('a state in the fields of a class can be restored and copied, too', async (
   const mesh = await peers('abc')
   const fields = mesh.node('a').runtime.ref(Fields, 'x')
   for (const line of ['one', 'two']) await mesh.await(fields.write(line))
-  await mesh.await(fields.rewind({ record: 2 }))
+  await mesh.await(restoreOne(mesh.node('a').runtime.backups, 'Fields', 'x', { record: 2 }))
   expect(await mesh.await(fields.all())).toEqual(['one'])
   expect(await mesh.await(fields.write('other'))).toBe(2)
 })
@@ -272,6 +280,6 @@ test('a state of an older version is migrated when it is restored', async () => 
   await mesh.untilTrue(() => mesh.registry.shards.of(actor)!.owner?.startsWith('b/') === true)
   const ref = mesh.node('b').runtime.ref(Dated, 'x')
   expect(await mesh.await(ref.all())).toEqual(['day of one', 'day of two'])
-  await mesh.await(ref.rewind({ record: 2 }))
+  await mesh.await(restoreOne(mesh.node('b').runtime.backups, 'Diary', 'x', { record: 2 }))
   expect(await mesh.await(ref.all())).toEqual(['day of one'])
 })

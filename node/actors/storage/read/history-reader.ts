@@ -13,9 +13,8 @@ import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
 import { linksOf } from '../../../../checkpoint/records/links.ts'
 import type { Base } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
-import { replaying, type StoredState } from '../../../../checkpoint/records/replay.ts'
+import { type Replayed, replaying } from '../../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../../checkpoint/records/slices.ts'
-import type { TaskQueue } from '../../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
 import { actorOfCaller, type BootId, type CallerId, type LogKey, peerOfBoot } from '../../../../mesh/ids.ts'
@@ -64,12 +63,10 @@ export interface HistoryReaderInit {
   readonly pause: () => Promise<void>
 }
 
-export interface RecordedState extends StoredState {
+export interface RecordedState extends Replayed {
   readonly record: number
   /** Wall-clock milliseconds; 0: unknown. */
   readonly at: number
-  readonly taskQueue: TaskQueue
-  readonly init: Uint8Array | undefined
 }
 
 interface LiveLines extends Lines {
@@ -174,9 +171,9 @@ export class HistoryReader {
     if (newest?.incarnation !== incarnation || !isCurrent) return undefined
     const blocks = await reader.read(linksOf(newest))
     const work = replaying({ actor, incarnation, epoch: newest.epoch }, blocks, makeRef)
-    const { state, version, fields, taskQueue, init, sequence: record } = (await inSlices(work, pause))!
+    const replayed = (await inSlices(work, pause))!
     const { at } = headerOf(blocks.at(-1)!).get(actor)![0]!
-    return { state, version, fields, taskQueue, init, record, at: this.#timeOf(at), doubts }
+    return { ...replayed, record: replayed.sequence, at: this.#timeOf(at), doubts }
   }
 
   async #stateOf(
@@ -191,8 +188,7 @@ export class HistoryReader {
       const blocks = (await this.#chainUpTo(entry, line, search)) ?? []
       const restored = await inSlices(replaying(life, blocks, makeRef, record), this.#init.pause)
       if (restored?.sequence !== record) return undefined
-      const { state, version, fields, taskQueue, init } = restored
-      return { state, version, fields, taskQueue, init, record, at: this.#timeOf(at) }
+      return { ...restored, record, at: this.#timeOf(at) }
     } catch (cause) {
       throw new MeshUnavailableError(
         `record ${record} of ${entry.key} cannot be read now: ${reasonOf(cause)}. Try again later, or choose another record`,

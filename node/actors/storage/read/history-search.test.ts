@@ -7,6 +7,7 @@ import { emptyLog, LogUpload, type NameBlocks, StoredLog } from '../../../../che
 import { actorKey, peerId } from '../../../../mesh/ids.ts'
 import { type NodeInit, runtimeMesh } from '../../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../../api/actor.ts'
+import { restoreOne } from '../../test-support/restore-one.ts'
 import type { ArchivedJournals } from './journal-copies.ts'
 
 class Account extends Actor<{ cents: number; notes: string }> {
@@ -81,7 +82,7 @@ async function stage(names: string, init: NodeInit = {}) {
   }
 }
 
-describe('after a bad release is rolled back, its actors can be rewound', () => {
+describe('after a bad release is rolled back, its actors can be restored', () => {
   const NAMES = Array.from({ length: 20 }, (_, n) => `${n}`)
 
   test.each([
@@ -90,7 +91,7 @@ describe('after a bad release is rolled back, its actors can be rewound', () => 
     ['three peers', 'abc', 'leave'],
     ['three peers that are killed', 'abc', 'kill'],
   ] as const)('%s', async (_, names, how) => {
-    const { mesh, account, pay, centsAt, settle } = await stage(names)
+    const { mesh, account, pay, centsAt, settle, runtime } = await stage(names)
     const deploy = async (type: typeof Account): Promise<void> => {
       for (const name of names) {
         if (how === 'leave') await mesh.await(mesh.node(name).peer.leave())
@@ -110,7 +111,7 @@ describe('after a bad release is rolled back, its actors can be rewound', () => 
       expect({ missing, unreadable }).toEqual({ missing: [], unreadable: [] })
       expect(records.find(({ record }) => record === 2)).toMatchObject({ kind: 'call', restorable: true })
       expect(await centsAt(2, name)).toBe(500)
-      await mesh.await(account(name).rewind({ record: 2 }))
+      await mesh.await(restoreOne(runtime().backups, 'Account', name, { record: 2 }))
       expect(await pay(0, name)).toBe(500)
     }
   })

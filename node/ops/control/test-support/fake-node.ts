@@ -11,7 +11,7 @@ import { CLOSE } from '../../../api/close.ts'
 import type { ConsumerStatus } from '../../../api/consumers.ts'
 import type { DeadLetter } from '../../../api/dead-letters.ts'
 import { CallCancelledError } from '../../../api/errors.ts'
-import type { ActorHistory, RewindOptions } from '../../../api/history.ts'
+import type { ActorHistory } from '../../../api/history.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../../api/inspection.ts'
 import type { KeyValueStore } from '../../../api/kv.ts'
 import type { PeerMetrics } from '../../../api/metrics.ts'
@@ -182,7 +182,7 @@ export class FakeNode implements MeshNode {
 
   readonly kv: KeyValueStore = fakeKv()
 
-  /** A reference with only `history` and `rewind`. */
+  /** A reference with only `history`. */
   actor(type: string | ActorClass, name: string): never {
     const key = `${String(type)}/${name}`
     const ask = (text: string): void => void this.asked.push(text)
@@ -190,10 +190,6 @@ export class FakeNode implements MeshNode {
       history: async (options: unknown) => {
         ask(`history ${key} ${JSON.stringify(options)}`)
         return FAKE_HISTORY
-      },
-      rewind: async ({ record }: RewindOptions) => {
-        ask(`rewind ${key} ${record}`)
-        return 9
       },
     } as never
   }
@@ -321,12 +317,6 @@ export class FakeNode implements MeshNode {
   }
   async takeOverArchive(): Promise<void> {
     this.asked.push('take the archive over')
-  }
-  async backupPeer(file: string): Promise<void> {
-    this.asked.push(`backup of this peer ${file}`)
-  }
-  async restoreActor(backup: string, type: string, name: string): Promise<void> {
-    this.asked.push(`restore ${backup} ${type}/${name}`)
   }
   async restoreActors(
     type: string,

@@ -18,8 +18,7 @@ const WORDS = {
   hook: (method) => method,
   transaction: (method) =>
     ['prepare', 'abort', 'delivered'].includes(method) ? undefined : `${method}() in a transaction`,
-  rewind: (record) => `rewound to ${record}`,
-  restore: () => 'restored from a backup',
+  restore: (origin) => ({ import: 'imported', backup: 'restored' })[origin] ?? `restored to ${origin}`,
 }
 
 export function History({ mesh, history: { value, error }, ...actor }) {
@@ -68,7 +67,7 @@ function Changes({ type, name, record, restorable, foldedInto, records, setAsked
   if (!restorable)
     return html`<p class="changes soft">${foldedInto ? `It was saved as a part of record ${foldedInto}.` : 'Its state is not kept any more.'}</p>`
   const confirm = (text) => () =>
-    setAsked({ text, act: () => ask('rewind', { type, name, record }).then(close) })
+    setAsked({ text, act: () => ask('restore-record', { type, name, record }).then(close) })
   return html`<div class="changes">
     ${error && html`<p class="soft">${error.message}</p>`}
     ${changes?.length === 0 && html`<p class="soft">It left the state as it was.</p>`}
@@ -79,7 +78,7 @@ function Changes({ type, name, record, restorable, foldedInto, records, setAsked
     )}
     ${changes?.length > MOST_CHANGES && html`<p class="soft">and ${changes.length - MOST_CHANGES} more</p>`}
     <div class="row end">
-      <button onClick=${confirm(`Give ${type}/${name} its state of record ${record} again? That becomes a new record.`)}>Rewind to here</button>
+      <button onClick=${confirm(`Give ${type}/${name} its state of record ${record} again? That becomes a new record.`)}>Restore this state</button>
     </div>
   </div>`
 }

@@ -1,0 +1,22 @@
+// `restoreActors` resolves although an actor fails. A test of one actor wants to hear of that.
+
+import { BadInputError, MeshError } from '../../api/errors.ts'
+import type { RestoreActorsOptions, RestoredActors } from '../../api/restoring.ts'
+
+/** A node, or the `backups` of a runtime. */
+interface Restorer {
+  restoreActors(type: string, options: RestoreActorsOptions): Promise<RestoredActors>
+}
+
+/** Rejects with the code of the actor's failure, and with BAD_INPUT if there was no such actor then. */
+export async function restoreOne(
+  restorer: Restorer,
+  type: string,
+  name: string,
+  from: Pick<RestoreActorsOptions, 'record' | 'source'>,
+): Promise<void> {
+  const { failed, changed, broughtBack, unchanged } = await restorer.restoreActors(type, { name, ...from })
+  for (const { code, why } of failed.first) throw new MeshError(code, why)
+  if (changed.count + broughtBack.count + unchanged.count === 0)
+    throw new BadInputError(`there was no actor ${type}/${name}`)
+}
