@@ -6,5 +6,6 @@ else {
   // Node.js cannot require a module while it imports it, as it will for the app. So these come first.
   outside('actor-mesh')
   outside('actor-mesh/http')
+  outside('actor-mesh/server')
   module.exports = outside('actor-mesh/next')
 }

@@ -10,6 +10,7 @@ module.exports = (entry) => {
   // Next.js writes the values into the bundle, which is all that a standalone server has of the config.
   Reflect.set(node.env, 'ACTOR_MESH_MODULE', process.env.ACTOR_MESH_MODULE)
   Reflect.set(node.env, 'ACTOR_MESH_SETTINGS', process.env.ACTOR_MESH_SETTINGS)
+  Reflect.set(node, Symbol.for('actor-mesh.next'), true) // for node/adapters/in-next.ts
   const load = node.getBuiltinModule('node:module').createRequire(`${node.cwd()}/package.json`)
   return load(entry)
 }

@@ -3,7 +3,7 @@
 import { defineMesh } from 'actor-mesh'
 import { authActors } from 'actor-mesh/better-auth'
 import { defineGateway, USER } from 'actor-mesh/http'
-import { getMesh } from 'actor-mesh/next'
+import { startMesh } from 'actor-mesh/server'
 import { z } from 'zod'
 import { createAuth, type Peer, signedIn } from '@/server/auth'
 import { Member } from '@/server/members'
@@ -54,7 +54,7 @@ export const app = defineMesh({
   }),
 
   services: () => ({
-    auth: createAuth((): Promise<Peer> => getMesh(app)),
+    auth: createAuth((): Promise<Peer> => startMesh(app)),
     webhooks: createWebhooks({ allowPrivate: process.env.WEBHOOKS_ALLOW_PRIVATE === '1' }),
   }),
 

@@ -14,6 +14,7 @@ import type { Gateway } from '../web/http/gateway.ts'
 import { AppPeer } from './app-peer.ts'
 import { AppSource, notLoaded, type Reporter } from './app-source.ts'
 import { isBuild, LEAVE_TIMEOUT_MS, optionsIn, SECRET_VARIABLES } from './environment.ts'
+import { isInNext, peerOfNext, stayDynamic } from './in-next.ts'
 import { AppRequests, closeServer } from './requests.ts'
 
 /** Options of `startMesh`. Those of the node override the environment. */
@@ -80,12 +81,19 @@ let started: Promise<Started> | undefined
  *
  * Later calls give the same peer, and their options do not count. With a new definition, as after a dev server has
  * evaluated an edit, the peer loads that one.
+ *
+ * In Next.js, call it for each request. It gives the peer that `register` has started with its own options, and rejects with
+ * MESH_UNAVAILABLE if that has not run. It makes a page dynamic, so nothing is cached unless you ask for it.
  */
 export async function startMesh<Definition extends MeshDefinition>(
   app: Definition,
   options: StartOptions = {},
 ): Promise<Mesh<Definition>> {
   const definition = checked(app)
+  if (isInNext()) {
+    await stayDynamic()
+    return peerOfNext(await runningMesh(app))
+  }
   if (isBuild(process))
     throw new MeshUnavailableError(
       'no peer runs during a build: call startMesh neither at the top of a module nor for a prerendered page. ' +

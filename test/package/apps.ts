@@ -209,7 +209,7 @@ export const GET = async () => new Response(await count((await startMesh(app)).n
 export const GET = async () => new Response(await slow((await startMesh(app)).node))`,
 }
 
-const IN_NEXT = `import { getMesh } from 'actor-mesh/next'
+const IN_NEXT = `import { startMesh } from 'actor-mesh/server'
 import { Apart, Counter } from '../../counter.js'
 import { app } from '../../mesh.js'
 ${HANDLERS}`
@@ -227,7 +227,7 @@ export default withMesh({ output: process.env.OUTPUT, cacheComponents: !!process
   'app/layout.js': `import { Suspense } from 'react'
 export default ({ children }) => <html><body>{process.env.CACHE ? <Suspense>{children}</Suspense> : children}</body></html>`,
   'app/next/page.js': `${IN_NEXT}
-export default async () => <p>{'number ' + (await (await getMesh(app)).node.actor(Counter, 'pages').increment())}</p>`,
+export default async () => <p>{'number ' + (await (await startMesh(app)).node.actor(Counter, 'pages').increment())}</p>`,
   'app/fresh/route.js': `import { revalidatePath } from 'next/cache'
 export const POST = () => new Response(revalidatePath('/next'))
 export async function GET({ headers }) {
@@ -238,13 +238,13 @@ export async function GET({ headers }) {
   return Response.json([...seen], { status: seen.size === 5 ? 200 : 500 })
 }`,
   'app/count/route.js': `${IN_NEXT}
-export const GET = async () => new Response(await count((await getMesh(app)).node))`,
+export const GET = async () => new Response(await count((await startMesh(app)).node))`,
   'app/slow/route.js': `${IN_NEXT}
-export const GET = async () => new Response(await slow((await getMesh(app)).node))`,
+export const GET = async () => new Response(await slow((await startMesh(app)).node))`,
   'app/rendered/page.js': `import { PublicError } from 'actor-mesh'
 ${IN_NEXT}
 export default async function Page() {
-  const { node } = await getMesh(app)
+  const { node } = await startMesh(app)
   await node.actor(Apart, 'a').ping()
   await node.actor(Counter, 'visits').refuse().catch((error) => error instanceof PublicError || Promise.reject(error))
   return <p>{await node.actor(Counter, 'visits').read()}</p>

@@ -1,4 +1,4 @@
-import { getMesh } from 'actor-mesh/next'
+import { startMesh } from 'actor-mesh/server'
 import { headers } from 'next/headers'
 import { app } from '@/mesh'
 import { signedIn } from '@/server/auth'
@@ -10,7 +10,7 @@ export const metadata = { title: 'Tracker' }
 
 /** The login appears in place of any page, so an invitation is still there afterwards. The gateway guards the data. */
 export default async function Layout({ children }: LayoutProps<'/'>) {
-  const { node } = await getMesh(app)
+  const { node } = await startMesh(app)
   const user = await signedIn(node, await headers())
   return (
     <html lang="en">

@@ -46,6 +46,7 @@ const STAND_INS = {
   'actor-mesh/langgraph': 'langgraph',
   'actor-mesh/http': 'http',
   'actor-mesh/otel': 'otel',
+  'actor-mesh/server': 'server',
   'actor-mesh/next': 'next',
 }
 

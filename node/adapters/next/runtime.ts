@@ -2,19 +2,18 @@
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { Server } from 'node:http'
-import { createRequire } from 'node:module'
 import { connect, type Socket } from 'node:net'
 import { isAbsolute, resolve, sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { useFramework } from '../../actors/loader/framework.ts'
 import { isInside } from '../../actors/loader/paths.ts'
 import { whyNotImported } from '../../actors/type/actors-module.ts'
-import type { MeshDefinition } from '../../api/definition.ts'
-import { BadInputError, MeshError, MeshUnavailableError } from '../../api/errors.ts'
+import { BadInputError, MeshError } from '../../api/errors.ts'
 import { FOREIGN_HOST, isOwnHost, refuseForeignHosts } from '../../net/http/own-hosts.ts'
 import { exitNow } from '../../peer/platform/exit.ts'
 import { dataDirIn, isBuild } from '../environment.ts'
-import { type Mesh, runningMesh, type StartOptions, startFrom } from '../process-peer.ts'
+import { peerOfNext } from '../in-next.ts'
+import { runningMesh, type StartOptions, startFrom } from '../process-peer.ts'
 import { closeServer } from '../requests.ts'
 import { announceReady, workerServer } from './cluster.ts'
 import { aliasesOf, peerSettings } from './settings.ts'
@@ -62,45 +61,12 @@ function checkDataDir(dataDir: string, isStandalone: boolean): void {
     )
 }
 
-/**
- * The peer, for route handlers, server actions and server components. Call it for each request. It makes a page dynamic,
- * so nothing is cached unless you ask for it. Rejects with MESH_UNAVAILABLE if `register` has not run.
- */
-export async function getMesh<Definition extends MeshDefinition>(app: Definition): Promise<Mesh<Definition>> {
-  await stayDynamic()
-  return needed(await runningMesh(app))
-}
-
-/**
- * Next.js prerenders in a build, but also in the running server, as after `revalidatePath`. This stops both. Unlike
- * `connection`, these two functions are allowed where the app asks for a cache, as with "use cache".
- */
-function stayDynamic(): Promise<void> | undefined {
-  const load = createRequire(resolve('package.json'))
-  const { unstable_noStore, io = load('next/server').connection } = load('next/cache')
-  unstable_noStore() // without Cache Components
-  try {
-    return io()
-  } catch {
-    return undefined // It refuses where nothing is rendered, as in `after`.
-  }
-}
-
-function needed<T>(mesh: T | undefined): T {
-  if (mesh !== undefined) return mesh
-  throw new MeshUnavailableError(
-    isBuild(process)
-      ? 'no peer runs during "next build": use the mesh only in what is rendered for a request. Before you call a cached function that uses it, write: await connection()'
-      : "no peer runs in this process. Add to instrumentation.ts: export { register } from 'actor-mesh/next'",
-  )
-}
-
 /** The gateway, for `app/mesh/[[...path]]/route.ts`. */
 export async function GET(request: Request): Promise<Response> {
   // A custom server is unknown here, and some requests arrive before `register` has run.
   if (process.env['NODE_ENV'] === 'development' && !isOwnHost(request.headers.get('host'), devHosts()))
     return new Response(FOREIGN_HOST, { status: 403 })
-  return needed(await runningMesh()).gateway.fetch(request)
+  return peerOfNext(await runningMesh()).gateway.fetch(request)
 }
 /** The same as {@link GET}. */
 export const POST: typeof GET = GET

@@ -25,7 +25,7 @@ interface Manifest {
 
 /** Next.js itself puts these two into the output, as the project's settings for production. */
 const SETTINGS = ['.env', '.env.production']
-/** What `getMesh` loads of Next.js. */
+/** What `startMesh` loads of Next.js. */
 const OF_NEXT = ['next/cache', 'next/server']
 /** A data directory has hundreds of files. */
 const MOST_SHOWN = 10
@@ -36,6 +36,7 @@ const CLUSTER_ENTRY = entryUrl('next-cluster', true).slice(PACKAGE_ROOT.href.len
 const CLUSTER_PROGRAM = `// Under pm2 or node:cluster, start this instead of server.js. It leaves connections to other workers until it is ready.
 import 'actor-mesh'
 import 'actor-mesh/http'
+import 'actor-mesh/server'
 import 'actor-mesh/next'
 const { prepareWorker } = await import(new URL('${CLUSTER_ENTRY}', import.meta.resolve('actor-mesh/package.json')))
 await prepareWorker()

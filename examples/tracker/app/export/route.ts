@@ -1,11 +1,11 @@
-import { getMesh } from 'actor-mesh/next'
+import { startMesh } from 'actor-mesh/server'
 import { app } from '@/mesh'
 import { signedIn } from '@/server/auth'
 import { exportOf } from '@/server/export'
 
 /** All data of the user, as JSON lines. It is read as fast as the browser takes it. */
 export async function GET({ headers }: Request) {
-  const { node } = await getMesh(app)
+  const { node } = await startMesh(app)
   const user = await signedIn(node, headers)
   if (!user) return new Response('Please sign in.', { status: 401 })
 

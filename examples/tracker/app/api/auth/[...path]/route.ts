@@ -1,8 +1,8 @@
-import { getMesh } from 'actor-mesh/next'
+import { startMesh } from 'actor-mesh/server'
 import { app } from '@/mesh'
 
 export async function GET(request: Request) {
-  const { node } = await getMesh(app)
+  const { node } = await startMesh(app)
   return node.services.auth.handler(request)
 }
 
