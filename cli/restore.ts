@@ -3,7 +3,7 @@
 import { statSync } from 'node:fs'
 import { checkAddress } from '../checkpoint/archive/address.ts'
 import type { RestoreOutcome } from '../node/api/node.ts'
-import { restoreBackup } from '../node/on-demand.ts'
+import { restoreMesh } from '../node/on-demand.ts'
 import { quote } from '../node/peer/shell-quote.ts'
 import { gapText, iso, type KeyOptions, keyOf, sourceOf, withProgress } from './helpers/archive-text.ts'
 import { argument, type CommandSpec, type Run } from './helpers/command.ts'
@@ -65,7 +65,7 @@ async function restore(run: Run): Promise<undefined> {
     run.io.exit(EXIT.interrupted)
   })
   const restored = await withProgress(run, 'restoring', (onProgress) =>
-    restoreBackup({ url: source, ...keyOf(run) }, dataDir, { at, timeline, takeOver, onProgress }),
+    restoreMesh({ url: source, ...keyOf(run) }, dataDir, { at, timeline, takeOver, onProgress }),
   ).finally(unlisten)
   run.print({ dataDir, ...restored }, () => restoredText(restored, checkAddress({ url: source }), options))
   return undefined

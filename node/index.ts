@@ -260,4 +260,4 @@ export type {
   WorkflowTimeline,
   WorkflowWait,
 } from './api/workflow-types.ts'
-export { createNode, restoreBackup, verifyArchive } from './on-demand.ts'
+export { createNode, restoreMesh, verifyArchive } from './on-demand.ts'

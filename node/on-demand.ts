@@ -18,7 +18,7 @@ export const loadPeerCode = () => importNative(() => import('./attach/process-no
  * seconds for the head to accept them; a later refusal closes the node. Rejects with DATA_DIR_IN_USE,
  * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, DATA_DIR_OTHER_FORMAT, WRONG_SECRET, PORT_IN_USE,
  * JOIN_FAILED, UNSUPPORTED_PLATFORM or BAD_INPUT. A founder rejects with DATA_DIR_EMPTY if its `archive` has a mesh, and with
- * MESH_UNAVAILABLE if it cannot read that. With `restore`, it rejects like {@link restoreBackup} instead of the former.
+ * MESH_UNAVAILABLE if it cannot read that. With `restore`, it rejects like {@link restoreMesh} instead of the former.
  */
 export async function createNode<Actors extends ActorClasses>(
   options: WithCheckedClasses<NodeOptions, Actors>,
@@ -34,12 +34,12 @@ export async function createNode<Actors extends ActorClasses>(
  * damaged or missing, with MESH_UNAVAILABLE if the bucket is away, and with DATA_DIR_IN_USE if the directory is not empty.
  * Nothing is changed then. What was written with a key needs `{ url, key }`, also a file. With a key, nothing else is taken.
  */
-export async function restoreBackup(
+export async function restoreMesh(
   source: string | ArchiveAddress,
   dataDir: string,
   options?: RestoreOptions,
 ): Promise<RestoreOutcome> {
-  return (await importNative(() => import('./peer/restoring.ts'))).restoreBackup(source, dataDir, options)
+  return (await importNative(() => import('./peer/restoring.ts'))).restoreMesh(source, dataDir, options)
 }
 
 /**

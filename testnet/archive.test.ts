@@ -9,7 +9,7 @@ import { pino } from 'pino'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { hasSeaweed, startSeaweed } from '../checkpoint/archive/test-support/seaweed.ts'
 import { CLOSE } from '../node/api/close.ts'
-import { createNode, restoreBackup, verifyArchive } from '../node/index.ts'
+import { createNode, restoreMesh, verifyArchive } from '../node/index.ts'
 import { ControlClient } from '../node/ops/control/client.ts'
 import { seededRandom } from './random.ts'
 import { Account, OPENING } from './test-support/bank.ts'
@@ -102,7 +102,7 @@ test.skipIf(!hasSeaweed)(
     for (const at of [undefined, ...times]) {
       const dataDir = mkdtempSync(join(tmpdir(), 'restored-'))
       onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
-      const moment = (await restoreBackup(archive, dataDir, { at })).at
+      const moment = (await restoreMesh(archive, dataDir, { at })).at
       expect(moment).toBe(at ?? newest)
       const node = await createNode({
         dataDir,

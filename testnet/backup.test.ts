@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { ControlClient } from '../node/ops/control/client.ts'
-import { restoreBackup } from '../node/peer/restoring.ts'
+import { restoreMesh } from '../node/peer/restoring.ts'
 import { machineNow, type Operation, type Recorded } from './chaos/workload.ts'
 import { bank } from './chaos/workloads/bank.ts'
 import { seededRandom } from './random.ts'
@@ -50,7 +50,7 @@ test('a backup under load and a restore elsewhere keep all the money of the bank
   await Promise.all(clients)
 
   const dir = join(net.dir, 'elsewhere')
-  await restoreBackup(file, join(dir, 'peer-0'))
+  await restoreMesh(file, join(dir, 'peer-0'))
   await Promise.all(Array.from({ length: PEERS }, (_, index) => net.peer(index).stop('close')))
   const again = await createTestnet(PEERS, { teardown: onTestFinished, actors, dir })
   let ends: readonly Recorded[] = []

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { openObjects } from '../../checkpoint/archive/address.ts'
 import { inParallel } from '../../checkpoint/archive/in-parallel.ts'
 import { hasSeaweed, startSeaweed } from '../../checkpoint/archive/test-support/seaweed.ts'
-import { restoreBackup } from '../../node/index.ts'
+import { restoreMesh } from '../../node/index.ts'
 import { meshSystem } from '../day/mesh.ts'
 import { ready, SERVERS } from '../day/system.ts'
 import { type Case, metric } from '../harness/case.ts'
@@ -49,7 +49,7 @@ export const restoring = (bytes: number): Case => ({
       ),
     )
     const dataDir = bench.directory()
-    const whole = await downloaded(() => restoreBackup(archive, dataDir))
+    const whole = await downloaded(() => restoreMesh(archive, dataDir))
 
     // An empty mesh has nothing of it on its disks.
     const other = await meshSystem(bench, [], HOST)

@@ -355,7 +355,7 @@ export interface VerifyOptions {
   readonly onProgress?: ((progress: Progress) => void) | undefined
 }
 
-/** Options of `restoreBackup`. */
+/** Options of `restoreMesh`. */
 export interface RestoreOptions extends VerifyOptions {
   /** Restores the newest moment up to this time. A number is in milliseconds, like `Date.now()`. Default: the newest of all. */
   readonly at?: Date | number | undefined
@@ -699,7 +699,7 @@ export interface MeshNode {
    */
   erase(options?: EraseOptions): Promise<EraseOutcome>
   /**
-   * Writes a backup of the whole mesh, as a consistent cut, into a file on this machine. {@link restoreBackup} makes a new
+   * Writes a backup of the whole mesh, as a consistent cut, into a file on this machine. {@link restoreMesh} makes a new
    * mesh from it. It has every call that was answered before. No call waits for it, so a plain method that is running can be
    * half done in it, as after a crash. Rejects with MESH_UNAVAILABLE if a lost peer is not recovered within a minute, and with BAD_INPUT
    * if the file cannot be written, or if there is no key although another peer's archive has one.

@@ -16,7 +16,7 @@ import { pino } from 'pino'
 import { afterEach, expect, test, vi } from 'vitest'
 import { openHypercoreStore } from '../../checkpoint/store/hypercore-store.ts'
 import { CLOSE } from '../api/close.ts'
-import { Actor, createNode, type MeshNode, type NodeOptions, restoreBackup } from '../index.ts'
+import { Actor, createNode, type MeshNode, type NodeOptions, restoreMesh } from '../index.ts'
 import { realRandom } from '../ports/real-world.ts'
 import { ReservedPorts } from './platform/reserved-ports.ts'
 
@@ -92,9 +92,9 @@ test('[no-empty-mesh-beside-archive]: a founder refuses, also without the key, a
     })
   expect(await notes(await start({ dataDir: other, archive: tempDir() })).list()).toEqual([])
 
-  await expect(restoreBackup(archive, dataDir)).rejects.toThrow('needs its key')
-  await restoreBackup(keyed, dataDir, { takeOver: true })
-  await expect(restoreBackup(keyed, dataDir)).rejects.toThrow('is not empty')
+  await expect(restoreMesh(archive, dataDir)).rejects.toThrow('needs its key')
+  await restoreMesh(keyed, dataDir, { takeOver: true })
+  await expect(restoreMesh(keyed, dataDir)).rejects.toThrow('is not empty')
   const node = await start({ archive: keyed, dataDir, secret })
   expect(await notes(node).list()).toEqual(['old'])
   await archived(node)
@@ -187,17 +187,14 @@ test.each(['by itself', 'by hand'])('an interrupted restore is cleaned up, and r
   }
   await store.importLog(1, blocks())
   const [orphan] = filesIn(join(dataDir, 'store', 'segments'))
-  for (const second of [
-    () => start({ dataDir, ...restoring(archive) }),
-    () => restoreBackup(archive, dataDir),
-  ])
+  for (const second of [() => start({ dataDir, ...restoring(archive) }), () => restoreMesh(archive, dataDir)])
     await expect(second()).rejects.toMatchObject({ code: 'DATA_DIR_IN_USE' })
   expect(existsSync(orphan!)).toBe(true)
   await store.close()
 
   if (how === 'by hand') {
     await expect(start({ dataDir })).rejects.toThrow('was interrupted')
-    await restoreBackup(archive, dataDir)
+    await restoreMesh(archive, dataDir)
   }
   expect(await notes(await start({ dataDir, ...restoring(archive) })).list()).toEqual(['old'])
   expect([orphan!, join(dataDir, 'store.restoring')].filter(existsSync)).toEqual([])
@@ -211,7 +208,7 @@ test('of three identical peers, the chosen one refuses, and the others join it a
     starts.map((each, index) => each.then(String, (thrown) => thrown).then((end) => [index, end] as const)),
   )
   expect(error).toMatchObject({ code: 'DATA_DIR_EMPTY' })
-  await restoreBackup(archive, dataDirs[chosen]!, { takeOver: true })
+  await restoreMesh(archive, dataDirs[chosen]!, { takeOver: true })
   const nodes = await Promise.all(starts.with(chosen, peer(chosen, { dataDir: dataDirs[chosen]!, archive })))
   for (const node of nodes) expect(await notes(node).list()).toEqual(['old'])
 })

@@ -48,7 +48,7 @@ export async function verifyArchive(
 }
 
 /** Apps call it through on-demand.ts, which describes it. */
-export async function restoreBackup(
+export async function restoreMesh(
   source: string | ArchiveAddress,
   dataDir: string,
   options: RestoreOptions = {},

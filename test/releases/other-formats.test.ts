@@ -11,7 +11,7 @@ import { lockDirectory } from '../../checkpoint/store/directory.ts'
 import { entryHeader } from '../../checkpoint/store/entries.ts'
 import { cli, tempDir } from '../../cli/test-support/run-cli.ts'
 import { CLOSE } from '../../node/api/close.ts'
-import { createNode, type NodeOptions, restoreBackup, verifyArchive } from '../../node/index.ts'
+import { createNode, type NodeOptions, restoreMesh, verifyArchive } from '../../node/index.ts'
 
 const WAY_OVER = /written by actor-mesh 0\.4.*"mesh export".*"mesh import"/s
 const RESTORE_FIRST = /written by actor-mesh 0\.4.*restore it.*"mesh export".*"mesh import"/s
@@ -55,7 +55,7 @@ test.each(['at rest', 'held by a peer', 'with one copy of its hard state'])(
     onTestFinished(() => lock?.close())
     await leavesAlone(dataDir, async () => {
       await refuses(start({ dataDir }), 'DATA_DIR_OTHER_FORMAT', WAY_OVER)
-      await refuses(restoreBackup(tempDir(), dataDir), 'DATA_DIR_OTHER_FORMAT', WAY_OVER)
+      await refuses(restoreMesh(tempDir(), dataDir), 'DATA_DIR_OTHER_FORMAT', WAY_OVER)
       for (const command of [['doctor'], ['status'], ['export', 'Order'], ['import', 'Order']]) {
         const { code, out, err } = await cli([...command, '--data-dir', dataDir])
         expect((out + err).replace(/\s+/g, ' '), command[0]).toMatch(WAY_OVER)
@@ -87,7 +87,7 @@ test.each(['archive', 'backup'] as const)('the %s of 0.4 is neither verified nor
   await leavesAlone(source, async () => {
     await refuses(verifyArchive(source), 'BAD_INPUT', RESTORE_FIRST)
     for (const options of [{}, { takeOver: true }, { timeline: 1 }])
-      await refuses(restoreBackup(source, tempDir(), options), 'BAD_INPUT', RESTORE_FIRST)
+      await refuses(restoreMesh(source, tempDir(), options), 'BAD_INPUT', RESTORE_FIRST)
   })
 })
 

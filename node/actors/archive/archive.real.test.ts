@@ -20,7 +20,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import type { ArchiveAddress } from '../../api/archive.ts'
 import { CLOSE } from '../../api/close.ts'
 import type { MeshNode, NodeOptions, RestoreOptions } from '../../api/node.ts'
-import { Actor, createNode, restoreBackup, verifyArchive } from '../../index.ts'
+import { Actor, createNode, restoreMesh, verifyArchive } from '../../index.ts'
 
 class Notes extends Actor<{ all: string[] }> {
   override state = { all: [] as string[] }
@@ -74,7 +74,7 @@ async function filled(archive: string | ArchiveAddress, options: Partial<NodeOpt
 
 async function restoredNotes(...[source, options]: [string | ArchiveAddress, RestoreOptions?]) {
   const dataDir = tempDir()
-  await restoreBackup(source, dataDir, options)
+  await restoreMesh(source, dataDir, options)
   const node = await start({ dataDir })
   return notes(node).list()
 }
@@ -85,16 +85,14 @@ test('a mesh that was closed is restored with its last call, or to a time, and s
   expect(await restoredNotes(archive)).toEqual(['good', 'bad'])
   expect(await restoredNotes(archive, { at: new Date(between) })).toEqual(['good'])
   const onProgress = vi.fn()
-  expect(await restoreBackup(archive, tempDir(), { at: between, onProgress })).toMatchObject({
+  expect(await restoreMesh(archive, tempDir(), { at: between, onProgress })).toMatchObject({
     at: between,
     actors: 1,
   })
   expect(onProgress.mock.lastCall![0].doneBytes).toBe(onProgress.mock.lastCall![0].totalBytes)
-  await expect(restoreBackup(archive, tempDir(), { at: between - 3600_000 })).rejects.toThrow(
-    'Choose one from',
-  )
-  await expect(restoreBackup(archive, tempDir(), { at: new Date('soon') })).rejects.toThrow('give a Date')
-  await expect(restoreBackup(join(archive, 'typo'), tempDir())).rejects.toThrow('no archive at that address')
+  await expect(restoreMesh(archive, tempDir(), { at: between - 3600_000 })).rejects.toThrow('Choose one from')
+  await expect(restoreMesh(archive, tempDir(), { at: new Date('soon') })).rejects.toThrow('give a Date')
+  await expect(restoreMesh(join(archive, 'typo'), tempDir())).rejects.toThrow('no archive at that address')
 })
 
 test('a test or a tool does not write into the archive that its environment names', async () => {
@@ -159,13 +157,13 @@ test('[key-refuses-plain]: an archive and a backup are read with their own key, 
   const [keyed, plain, dataDir] = [await sourcesWith({ key }), await sourcesWith({}), tempDir()]
   for (const url of keyed.all) {
     for (const source of [url, { url, key: otherKey }])
-      await expect(restoreBackup(source, dataDir)).rejects.toThrow(/needs its key.*Give that key/)
-    await restoreBackup({ url, key }, tempDir())
+      await expect(restoreMesh(source, dataDir)).rejects.toThrow(/needs its key.*Give that key/)
+    await restoreMesh({ url, key }, tempDir())
   }
   for (const url of plain.all)
-    await expect(restoreBackup({ url, key }, dataDir)).rejects.toThrow('was written without a key')
-  await expect(restoreBackup({ url: plain.mesh, keys: key } as never, dataDir)).rejects.toThrow('source.keys')
-  await expect(restoreBackup(plain.mesh, dataDir, { key } as never)).rejects.toThrow('options.key')
+    await expect(restoreMesh({ url, key }, dataDir)).rejects.toThrow('was written without a key')
+  await expect(restoreMesh({ url: plain.mesh, keys: key } as never, dataDir)).rejects.toThrow('source.keys')
+  await expect(restoreMesh(plain.mesh, dataDir, { key } as never)).rejects.toThrow('options.key')
   expect(readdirSync(dataDir)).toEqual([])
 
   const restore = (node: MeshNode, source: string | ArchiveAddress) => node.restoreActors(Notes, { source })
@@ -179,7 +177,7 @@ test('[one-key-per-address]: a mesh without the key, or with another one, begins
   const url = tempDir()
   await filled({ url, key })
   const [before, dataDir] = [objectsIn(url), tempDir()]
-  await restoreBackup({ url, key }, dataDir, { takeOver: true })
+  await restoreMesh({ url, key }, dataDir, { takeOver: true })
   for (const archive of [url, { url, key: otherKey }]) {
     const node = await start({ dataDir, archive })
     await refused(node, 'needs its key')
@@ -247,7 +245,7 @@ test.for([
         expect(JSON.stringify((await verifyArchive(source)).problems)).toContain(
           name.replace('1/manifests', 'manifests'),
         )
-        await expect(restoreBackup(source, dataDir)).rejects.toMatchObject({ code: 'BAD_INPUT' })
+        await expect(restoreMesh(source, dataDir)).rejects.toMatchObject({ code: 'BAD_INPUT' })
         expect(readdirSync(dataDir)).toEqual([])
       }
       writeFileSync(file, content)
@@ -275,7 +273,7 @@ test('[own-timeline-only]: a restored mesh writes nothing at the address of its 
   const [archive, dataDir] = [tempDir(), tempDir()]
   const between = await filled(archive)
   const before = objectsIn(archive)
-  await restoreBackup(archive, dataDir)
+  await restoreMesh(archive, dataDir)
   const copy = await start({ dataDir, archive })
   await notes(copy).add('of the copy')
   await refused(copy, 'it has the archive of the mesh')
@@ -297,7 +295,7 @@ test('the timeline of a predecessor expires, unless its mesh lives on, and then 
   const archive = tempDir()
   const successor = async (retentionDays: number): Promise<MeshNode> => {
     const dataDir = tempDir()
-    await restoreBackup(archive, dataDir, { takeOver: true })
+    await restoreMesh(archive, dataDir, { takeOver: true })
     const node = await start({ dataDir, archive: { url: archive, retentionDays } })
     await archived(node)
     return node
@@ -308,7 +306,7 @@ test('the timeline of a predecessor expires, unless its mesh lives on, and then 
   const third = await successor(7)
   await notes(second).add('still here')
   await archived(second)
-  await expect(restoreBackup(archive, tempDir())).rejects.toThrow('two meshes have used this address')
+  await expect(restoreMesh(archive, tempDir())).rejects.toThrow('two meshes have used this address')
   expect(await restoredNotes(archive, { timeline: 2 })).toEqual(['good', 'bad', 'still here'])
   await expect(restoredNotes(archive, { timeline: 9 })).rejects.toThrow(
     /no timeline 9.*: 2 \(mesh .* to .*, 3 \(/,

@@ -17,7 +17,7 @@ import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { CLOSE } from '../../api/close.ts'
 import type { MeshNode, NodeOptions } from '../../api/node.ts'
-import { Actor, createNode, restoreBackup, type Workflow } from '../../index.ts'
+import { Actor, createNode, restoreMesh, type Workflow } from '../../index.ts'
 import { restoreOne } from '../test-support/restore-one.ts'
 import { contentOf } from './test-support/rewrite.ts'
 
@@ -134,7 +134,7 @@ test('a mesh under load is restored at other addresses: no money appears or is l
   expect(backup).toMatchObject({ actors: NAMES.length })
 
   const dataDir = tempDir()
-  expect(await restoreBackup(file, dataDir)).toMatchObject({ actors: NAMES.length, at: backup.at })
+  expect(await restoreMesh(file, dataDir)).toMatchObject({ actors: NAMES.length, at: backup.at })
   const again = await mesh(3, { dataDir })
   const moves = new Set((await settled(again[2]!)).flatMap((account) => account.moves))
   for (const { id } of before) expect(moves).toContain(id)
@@ -173,7 +173,7 @@ test('a damaged or cut off backup, and a directory that is not empty, are refuse
   expect(whole.length).toBe(bytes)
   const dataDir = tempDir()
   const isRefused = async (): Promise<void> => {
-    await expect(restoreBackup(file, dataDir)).rejects.toMatchObject({
+    await expect(restoreMesh(file, dataDir)).rejects.toMatchObject({
       code: 'BAD_INPUT',
       message: expect.stringContaining('Nothing was changed'),
     })
@@ -192,10 +192,10 @@ test('a damaged or cut off backup, and a directory that is not empty, are refuse
   })
   writeFileSync(file, whole)
   writeFileSync(join(dataDir, 'notes.txt'), 'mine')
-  await expect(restoreBackup(file, dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_IN_USE' })
+  await expect(restoreMesh(file, dataDir)).rejects.toMatchObject({ code: 'DATA_DIR_IN_USE' })
   expect(readdirSync(dataDir)).toEqual(['notes.txt'])
   rmSync(join(dataDir, 'notes.txt'))
-  expect(await restoreBackup(file, dataDir)).toMatchObject({ actors: 2 })
+  expect(await restoreMesh(file, dataDir)).toMatchObject({ actors: 2 })
   await expect(node.backup(join(dataDir, 'nowhere', 'x'))).rejects.toMatchObject({ code: 'BAD_INPUT' })
   expect(await node.actor(Account, 'a').look()).toMatchObject({ balance: OPENING - 100 })
 })
@@ -209,7 +209,7 @@ test('a backup replaces only files, and two backups can be written to one name',
   symlinkSync(file!, link!)
   await Promise.all([link, file, link].map((name) => node.backup(name!)))
   expect(lstatSync(link!).isSymbolicLink()).toBe(true)
-  expect(await restoreBackup(file!, join(dir, 'restored'))).toMatchObject({ actors: 2 })
+  expect(await restoreMesh(file!, join(dir, 'restored'))).toMatchObject({ actors: 2 })
 
   const server = createServer().listen(device) // the file system treats it like /dev/null
   await new Promise((resolve) => server.once('listening', resolve))
@@ -272,7 +272,7 @@ test('a backup includes unsaved answered calls, alarms and the key-value store',
   const file = join(tempDir(), 'mesh.backup')
   await node.backup(file)
   const dataDir = tempDir()
-  await restoreBackup(file, dataDir)
+  await restoreMesh(file, dataDir)
   const again = await start({ actors, dataDir })
   expect(await again.actor(Notes, 'b').all()).toEqual(['put off'])
   expect((await again.kv.get('key'))?.value).toEqual({ deep: [1] })
@@ -356,7 +356,7 @@ test('a restored mesh has the dead letters, and warns of them', async () => {
   const file = join(tempDir(), 'backup')
   await node.backup(file)
   const dataDir = tempDir()
-  await restoreBackup(file, dataDir)
+  await restoreMesh(file, dataDir)
   const restored = await start({ dataDir })
   expect(await restored.deadLetters()).toMatchObject([{ args: ['rent', 5], code: 'ACTOR_DIED' }])
   const warning = '1 dead letter: a send to Account/closed failed for good in receive ('
@@ -386,7 +386,7 @@ test('an actor that was being deleted at the consistent cut of a backup delivers
   await node[CLOSE]()
   isDown = false
   const dataDir = tempDir()
-  await restoreBackup(file, dataDir)
+  await restoreMesh(file, dataDir)
   const restored = await start({ dataDir, actors })
   await vi.waitFor(async () => {
     const { balance } = await restored.actor(Bank, 'main').look()
@@ -425,7 +425,7 @@ test('a workflow goes on in a restored mesh, and in a deleted actor that is rest
   await restoreOne(node, 'Order', 'a', { source: file })
   await restoreOne(node, 'Order', 'a', { source: file })
   const dataDir = tempDir()
-  await restoreBackup(file, dataDir)
+  await restoreMesh(file, dataDir)
   for (const each of [node, await start({ dataDir, actors: { Order } })]) {
     await each.actor(Order, 'a').approve()
     await each.resume()
@@ -486,7 +486,7 @@ test('[backup-omits-deleted], and so do all files after an erasure', async () =>
   expect(await node.erase()).toMatchObject({ done: true })
   expect(files()).toEqual([])
 
-  await restoreBackup(file, dataDir)
+  await restoreMesh(file, dataDir)
   const restored = await start({ ...options, dataDir })
   await expect(keyed(restored)).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
   await expect(restored.actor(Profile, 'stopped').set('')).rejects.toMatchObject({ code: 'ACTOR_DIED' })
@@ -512,7 +512,7 @@ test('a state whose records span several journals is restored, alone and with it
   expect((await node.actor(Account, 'large').look()).moves).toEqual(moves)
 
   const dataDir = tempDir()
-  await restoreBackup(file, dataDir)
+  await restoreMesh(file, dataDir)
   const restored = await start({ ...options, dataDir })
   expect((await restored.actor(Account, 'large').look()).moves).toEqual(moves)
 })

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { CLOSE } from '../../api/close.ts'
-import { Actor, createNode, type NodeOptions, restoreBackup, type Workflow } from '../../index.ts'
+import { Actor, createNode, type NodeOptions, restoreMesh, type Workflow } from '../../index.ts'
 
 const PATIENT = { timeout: 30_000 }
 
@@ -43,7 +43,7 @@ test('a restored mesh says that it is paused, until a host resumes it', async ()
   await first.backup(join(folder, 'backup'))
   await first[CLOSE]()
 
-  await restoreBackup(join(folder, 'backup'), join(folder, 'restored'))
+  await restoreMesh(join(folder, 'backup'), join(folder, 'restored'))
   const node = await start('restored')
   const [logged, audits] = [[] as string[], [] as string[]]
   node.on('warning', ({ code }) => logged.push(code))

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { temporaryDirectory } from '../../../checkpoint/store/test-support/temporary-directory.ts'
 import { CLOSE } from '../../api/close.ts'
-import { Actor, createNode, restoreBackup, type Workflow } from '../../index.ts'
+import { Actor, createNode, restoreMesh, type Workflow } from '../../index.ts'
 
 let isOpen = false
 let seen = new Map<string, string>()
@@ -62,7 +62,7 @@ test('sends, alarms, steps and jobs keep their keys, and so does the work that t
   const before = seen
   seen = new Map()
 
-  await restoreBackup(file, join(directory, 'second'))
+  await restoreMesh(file, join(directory, 'second'))
   await (await start('second')).resume()
   await whenDone()
   expect(of(seen, false)).toEqual(of(before, false))

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { CLOSE } from '../../api/close.ts'
-import { Actor, createNode, defineMesh, restoreBackup } from '../../index.ts'
+import { Actor, createNode, defineMesh, restoreMesh } from '../../index.ts'
 
 const PATIENT = { timeout: 30_000 }
 
@@ -50,7 +50,7 @@ test('[token-only-rises]: a restored mesh discards the copy, which has states fr
   await expect.poll(copy, PATIENT).toEqual({ a: 'after', b: 'after' })
   await first[CLOSE]()
 
-  await restoreBackup(join(folder, 'backup'), join(folder, 'restored'))
+  await restoreMesh(join(folder, 'backup'), join(folder, 'restored'))
   await (await start('restored')).resume()
   await expect.poll(copy, PATIENT).toEqual({ a: 'before' })
   expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))

@@ -62,6 +62,6 @@ const onlyOutside = (name: string) => async (): Promise<never> => {
   )
 }
 export const createNode = onlyOutside('createNode')
-export const restoreBackup = onlyOutside('restoreBackup')
+export const restoreMesh = onlyOutside('restoreMesh')
 export const verifyArchive = onlyOutside('verifyArchive')
 export { index, unique } from '../../api/indexes.ts'

@@ -18,7 +18,7 @@ import { DEAD_LETTERS } from '../../actors/task-queue/failed-work.ts'
 import { CREATE, DELETE, RESTART } from '../../actors/type/reserved.ts'
 import { CLOSE } from '../../api/close.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
-import { type MeshNode, restoreBackup } from '../../index.ts'
+import { type MeshNode, restoreMesh } from '../../index.ts'
 import { Streams } from '../../web/http/streams.ts'
 import { decodeInvite } from '../transport/invite.ts'
 import { commands as kinds } from '../transport/schemas.ts'
@@ -477,7 +477,7 @@ describe('a mesh whose only admin is gone', () => {
     await soon(() => expect(insideOf(c).driver.hearsHead).toBe(false))
     await c.rescueRegistry({ acceptLoss: true })
     await c.setRole('c', 'admin')
-    await restoreBackup(file, dataDir)
+    await restoreMesh(file, dataDir)
     for (const node of [c, await start({ dataDir })]) await start({ invite: await node.invite() })
   })
 })
