@@ -107,7 +107,7 @@ const CASES: readonly (readonly [
   code: number,
   says: string | RegExp,
 ])[] = [
-  ['an unknown command', ['nod'], 2, "unknown command 'nod'"],
+  ['an unknown command', ['nod'], 2, 'Did you mean "mesh node"'],
   ['an unknown flag', [...fresh, '--lisen', 'x'], 2, "unknown option '--lisen'"],
   ['a flag without its value', ['node', '--listen'], 2, 'argument missing'],
   ['a word too many', ['status', 'now'], 2, 'too many arguments'],
