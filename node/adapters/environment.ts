@@ -54,8 +54,11 @@ const VARIABLES: Readonly<Record<string, (text: string, name: string) => Partial
   MESH_METRICS: (metrics) => ({ metrics }),
 }
 
-/** Throws BadInputError. */
-export function optionsIn(env: Environment): NodeOptions {
+/**
+ * The `given` options win over the variables, and those of an archive do so one by one. Otherwise an address in the code
+ * would drop the key in the environment. Throws BadInputError.
+ */
+export function optionsIn(env: Environment, given: Partial<NodeOptions> = {}): NodeOptions {
   if (env['MESH_SECRET'] && env['MESH_SECRET_FILE'])
     throw new BadInputError('MESH_SECRET and MESH_SECRET_FILE are both set: unset one')
   if (env['MESH_JOIN'] !== undefined && listOf(env['MESH_JOIN']).length === 0)
@@ -63,12 +66,15 @@ export function optionsIn(env: Environment): NodeOptions {
       'MESH_JOIN is empty. Set it to addresses of peers, or unset it to found a mesh or return to one',
     )
   const invite = inviteIn(env)
-  const archive = archiveIn(env)
-  const given = Object.entries(VARIABLES).map(([name, read]) => (env[name] ? read(env[name], name) : {}))
+  const own = typeof given.archive === 'string' ? { url: given.archive } : given.archive
+  const archive = archiveIn(env, own ? { archive: own.url } : {})
+  const variables = Object.entries(VARIABLES).map(([name, read]) => (env[name] ? read(env[name], name) : {}))
   return Object.assign(
     { dataDir: dataDirIn(env), ...(invite !== undefined && { invite }) },
     archive && { archive },
-    ...given,
+    ...variables,
+    given,
+    own && { archive: { ...archive, ...own } },
   )
 }
 

@@ -1,6 +1,6 @@
 // `startMesh` in real processes.
 
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, expectTypeOf, test } from 'vitest'
 import { Actor, defineMesh } from '../index.ts'
@@ -197,6 +197,22 @@ test.each([
   [{ MESH_SECRET: 'a', MESH_SECRET_FILE: 'b' }, 'unset one'],
   [{ MESH_SECRET_FILE: 'missing' }, 'MESH_SECRET_FILE: there is no file'],
 ])('the environment %j is refused', (env, advice) => expect(() => optionsIn(env)).toThrow(advice))
+
+test('an archive in the options gets the key in the environment, unless it has its own', () => {
+  const [key, other] = ['ab'.repeat(32), 'cd'.repeat(32)]
+  const file = join(project({}).folder, 'archive.key')
+  writeFileSync(file, key, { mode: 0o600 })
+  for (const address of [{}, { MESH_ARCHIVE: '/elsewhere' }]) {
+    const env = { ...address, MESH_ARCHIVE_KEY_FILE: file }
+    expect(optionsIn(env, { archive: '/own' }).archive).toEqual({ url: '/own', key })
+    const archive = { url: '/own', retentionDays: 30 }
+    expect(optionsIn(env, { archive }).archive).toEqual({ ...archive, key })
+    expect(optionsIn(env, { archive: { ...archive, key: other } }).archive).toEqual({
+      ...archive,
+      key: other,
+    })
+  }
+})
 
 test('the gateway has the types of the definition', () => {
   class Door extends Actor {

@@ -165,8 +165,7 @@ function start(
     const { peer, meet } = await open({
       control: true,
       joinTimeoutMs: Number.POSITIVE_INFINITY,
-      ...optionsIn(process.env),
-      ...given,
+      ...optionsIn(process.env, given),
       settings: { ...given.settings, leaveTimeoutMs },
     })
     // Programs that the server starts must not inherit them.
