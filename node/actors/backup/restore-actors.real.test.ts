@@ -1,4 +1,4 @@
-// The archive of another mesh as the source, in a real directory.
+// `restoreActors` on real disks: from the archive of another mesh, and from a record.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { temporaryDirectory } from '../../../checkpoint/store/test-support/temporary-directory.ts'
@@ -12,6 +12,10 @@ class Account extends Actor<{ cents: number }> {
   pay(cents: number): number {
     this.state.cents += cents
     return this.state.cents
+  }
+  async payInTwo(cents: number): Promise<void> {
+    this.pay(cents)
+    await this.context.actor(Account, this.context.name).send.pay(cents)
   }
 }
 
@@ -44,4 +48,16 @@ test('actors come from any moment of an archive that another mesh has written', 
   await node.restoreActors(Account, { source })
   expect(await cents()).toBe(501)
   await expect(node.restoreActors(Account, { source, at: at - 3600_000 })).rejects.toThrow('Choose one from')
+})
+
+test('a restore to a record does not repeat a send of the actor to itself', async () => {
+  const node = await start()
+  const ada = node.actor(Account, 'ada')
+  await ada.payInTwo(5)
+  await expect.poll(() => ada.pay(0), { timeout: 20_000 }).toBe(10)
+  const { record } = (await ada.history()).records.find(({ method }) => method === 'payInTwo')!
+  expect(await node.restoreActors(Account, { name: 'ada', record })).toMatchObject({
+    sentAgain: { count: 0 },
+  })
+  expect(await ada.pay(0)).toBe(5)
 })

@@ -7,7 +7,7 @@
 //     Ada    "-5, send to Bob"   │              "answered"        restored: -5
 //     Bob                        │    "+5"                        restored: nothing, so he gets the send once more
 //
-// For one actor, a record of its history can stand in for the earlier moment.
+// For one actor, a record of its history can stand in for the earlier moment. Then only its state goes back, and no send is repeated.
 //
 // - [compare-before-writing] All that a restore needs is read before its first change.
 // - [sends-in-flight-arrive] A send between two restored actors is delivered again if the moment has it in the outbox of its
@@ -349,6 +349,7 @@ class Restore {
     })
     const underWay = later.filter(lackedIn(now))
     for (const send of underWay) this.#tallies.stillUnderWay.add(between(named(send)))
+    if (options.record !== undefined) return
     const comesAnyway = new Set(underWay.map(idOf))
     for (const send of earlier.filter(lackedIn(then)))
       if (!comesAnyway.has(idOf(send))) this.#sends.push(named(send))
