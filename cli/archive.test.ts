@@ -139,6 +139,18 @@ test('an encrypted backup file is read only with its key, also without a mesh', 
     code: 0,
     out: expect.stringMatching(/^backup of mesh /),
   })
+
+  // Whoever has the key in the environment does not take a plain file for the encrypted one.
+  const env = { MESH_ARCHIVE_KEY_FILE: keyFile }
+  expect((await cli(['archive', 'verify', 'a.backup'], { cwd, env })).code).toBe(0)
+  await node.backup(join(cwd, 'plain.backup'))
+  for (const command of [
+    ['archive', 'verify', 'plain.backup'],
+    ['restore', 'plain.backup', '--data-dir', 'new'],
+  ]) {
+    const { code, out, err } = await cli(command, { cwd, env })
+    expect([code === 0, out + err]).toEqual([false, expect.stringContaining('without a key')])
+  }
 })
 
 test('a store that refuses is reported, the peer stays ready, and no credential is shown', async () => {

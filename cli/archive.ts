@@ -8,7 +8,7 @@ import {
   gapText,
   iso,
   type KeyOptions,
-  keyOf,
+  readerKeyOf,
   size,
   sourceOf,
   withProgress,
@@ -31,7 +31,10 @@ const verifyCommand: CommandSpec = {
   details:
     'Without an address, the running peer reads its own archive, and the mesh uploads again what is damaged and still in use. With a directory, s3://bucket/prefix or a backup file, no mesh is needed. It exits with 1 if an object is missing, damaged or forged.',
   options: (command) => {
-    command.option('--key-file <file>', 'with an address: a file with its key')
+    command.option(
+      '--key-file <file>',
+      'with an address: a file with its key (default: MESH_ARCHIVE_KEY_FILE)',
+    )
   },
   async run(run) {
     const [address] = run.args
@@ -41,7 +44,7 @@ const verifyCommand: CommandSpec = {
       throw new UsageError('the running node uses its own key. Leave --key-file out, or give an address')
     const verified = await withProgress(run, 'verifying', (onProgress) =>
       isGiven
-        ? verifyArchive({ url: sourceOf(run, address), ...keyOf(run) }, { onProgress })
+        ? verifyArchive({ url: sourceOf(run, address), ...readerKeyOf(run) }, { onProgress })
         : run.services.control(dataDir).verifyArchive(onProgress),
     )
     run.print(verified, () => verifiedText(verified, !isGiven))

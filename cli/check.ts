@@ -8,7 +8,7 @@ import { join, resolve } from 'node:path'
 import { typeOfActor } from '../mesh/ids.ts'
 import { Findings } from '../node/actors/check/findings.ts'
 import type { Outline } from '../node/actors/check/rows.ts'
-import { type KeyOptions, keyOf } from './helpers/archive-text.ts'
+import { type KeyOptions, readerKeyOf } from './helpers/archive-text.ts'
 import { checkText } from './helpers/check-text.ts'
 import { ReleaseThread, type StatesToTry } from './helpers/check-thread.ts'
 import { argument, type CommandSpec, collect, type Run } from './helpers/command.ts'
@@ -39,7 +39,7 @@ It exits with ${EXIT.unfit} if it has found problems. Any other code but 0 means
       .option('--backup <file>', 'take the states from this backup; no node needs to run')
       .option('--old <module>', 'the release to compare index rows with (default: that of the running node)')
       .option('--type <type>', 'check only this type; repeatable', collect)
-      .option('--key-file <file>', 'with --backup: a file with its key')
+      .option('--key-file <file>', 'with --backup: a file with its key (default: MESH_ARCHIVE_KEY_FILE)')
       .option(
         '--timeout <duration>',
         'how long the release may take to load, or for one actor (default: 30s)',
@@ -85,7 +85,9 @@ async function check(run: Run, directory: string, start: StartRelease): Promise<
   if (unknown !== undefined) throw new UsageError(`--type: ${module} has no class ${unknown}`)
 
   const states =
-    backup === undefined ? await backUp(run, directory) : { url: resolve(run.io.cwd, backup), ...keyOf(run) }
+    backup === undefined
+      ? await backUp(run, directory)
+      : { url: resolve(run.io.cwd, backup), ...readerKeyOf(run) }
   const findings = new Findings(outline)
   const types = outline.map(({ type }) => type)
   if (old !== undefined)

@@ -5,7 +5,7 @@ import { checkAddress } from '../checkpoint/archive/address.ts'
 import type { RestoreOutcome } from '../node/api/node.ts'
 import { restoreMesh } from '../node/on-demand.ts'
 import { quote } from '../node/peer/shell-quote.ts'
-import { gapText, iso, type KeyOptions, keyOf, sourceOf, withProgress } from './helpers/archive-text.ts'
+import { gapText, iso, type KeyOptions, readerKeyOf, sourceOf, withProgress } from './helpers/archive-text.ts'
 import { argument, type CommandSpec, type Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -41,7 +41,7 @@ export const restoreCommand: CommandSpec = {
       )
       .option(
         '--key-file <file>',
-        'a file with the key of the backup; it shows that nobody has changed the backup',
+        'a file with the key of the backup; it shows that nobody has changed the backup (default: MESH_ARCHIVE_KEY_FILE)',
       )
   },
   run: restore,
@@ -65,7 +65,7 @@ async function restore(run: Run): Promise<undefined> {
     run.io.exit(EXIT.interrupted)
   })
   const restored = await withProgress(run, 'restoring', (onProgress) =>
-    restoreMesh({ url: source, ...keyOf(run) }, dataDir, { at, timeline, takeOver, onProgress }),
+    restoreMesh({ url: source, ...readerKeyOf(run) }, dataDir, { at, timeline, takeOver, onProgress }),
   ).finally(unlisten)
   run.print({ dataDir, ...restored }, () => restoredText(restored, checkAddress({ url: source }), options))
   return undefined

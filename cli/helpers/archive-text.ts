@@ -8,6 +8,7 @@ import { duration, megabytes } from './output.ts'
 
 const REWRITE_MS = 200
 const PLAIN_MS = 10_000
+const KEY_VARIABLE = 'MESH_ARCHIVE_KEY_FILE'
 
 export interface KeyOptions extends CommonOptions {
   readonly keyFile?: string
@@ -17,6 +18,16 @@ export interface KeyOptions extends CommonOptions {
 export function keyOf(run: Run): { readonly key?: string } {
   const file = run.options<KeyOptions>().keyFile
   return file === undefined ? {} : { key: readKey('--key-file', resolve(run.io.cwd, file)) }
+}
+
+/**
+ * The same for a command that reads an archive or a backup without a peer. It falls back on the variable of the peers,
+ * because a reader without a key would accept a forged archive that is not encrypted.
+ */
+export function readerKeyOf(run: Run): { readonly key?: string } {
+  const file = run.io.env[KEY_VARIABLE]
+  if (file === undefined || run.options<KeyOptions>().keyFile !== undefined) return keyOf(run)
+  return { key: readKey(KEY_VARIABLE, resolve(run.io.cwd, file)) }
 }
 
 /** A path becomes absolute. Whatever has a scheme stays as it is, and is checked when it is opened. */

@@ -71,10 +71,9 @@ export function optionsIn(env: Environment, given: Partial<NodeOptions> = {}): N
   const variables = Object.entries(VARIABLES).map(([name, read]) => (env[name] ? read(env[name], name) : {}))
   return Object.assign(
     { dataDir: dataDirIn(env), ...(invite !== undefined && { invite }) },
-    archive && { archive },
     ...variables,
     given,
-    own && { archive: { ...archive, ...own } },
+    (own ?? archive) && { archive: { ...archive, ...own } },
   )
 }
 

@@ -212,6 +212,8 @@ test('an archive in the options gets the key in the environment, unless it has i
       key: other,
     })
   }
+  const env = { MESH_ARCHIVE: '/of-the-machine', MESH_ARCHIVE_KEY_FILE: file }
+  expect(optionsIn(env, { archive: undefined as never }).archive).toEqual({ url: '/of-the-machine', key })
 })
 
 test('the gateway has the types of the definition', () => {

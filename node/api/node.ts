@@ -746,6 +746,7 @@ export interface MeshNode {
    * closes, after at most `settings.leaveTimeoutMs` and a few seconds. Calls that the app makes too late reject with
    * MESH_UNAVAILABLE and `executed: 'no'`. The last peer, and peers that all leave at once, keep everything on their disks, including the changes of
    * `onDeactivate`. The peer keeps its vote and its replicas, so two of three have to run; see {@link removePeer}.
+   * Since it waits for running calls, a method of an actor must not await it.
    */
   leave(): Promise<LeaveOutcome>
   /** @internal */

@@ -54,7 +54,7 @@ function adviceFor(error: unknown): string | undefined {
   if (!(error instanceof BadObject || error instanceof MomentGone)) return undefined
   if (error instanceof BadObject && error.mismatch === 'needs') return 'Give that key (key, --key-file)'
   if (error instanceof BadObject && error.mismatch === 'plain')
-    return 'If it should be encrypted, do not trust it. If not, restore it into a new directory, without a key'
+    return 'If it should be encrypted, do not trust it. If not, restore it into a new directory, without a key (key, --key-file, MESH_ARCHIVE_KEY_FILE)'
   return '"mesh archive verify" names all such objects. Put them back, or use another time or backup'
 }
 
