@@ -238,7 +238,13 @@ export type {
   PeerRef,
   Risk,
 } from './api/status.ts'
-export type { TransactionOptions, TransactionWork } from './api/transactions.ts'
+export type {
+  KeyedTransaction,
+  TakingTx,
+  Transaction,
+  TransactionOptions,
+  TransactionWork,
+} from './api/transactions.ts'
 export { type Waited, type WaitOptions, wait } from './api/wait.ts'
 export type { Presence, PresenceIdentity, Watch, WatchState } from './api/watch.ts'
 export type {

@@ -111,8 +111,8 @@ test.skipIf(!hasSeaweed)(
       })
       onTestFinished(() => node[CLOSE]())
       const paid = await vi.waitFor(async () => {
-        const all = await node.transaction(() =>
-          Promise.all(NAMES.map((name) => node.actor(Account, name).look())),
+        const all = await node.transaction((tx) =>
+          Promise.all(NAMES.map((name) => tx.actor(Account, name).look())),
         )
         expect(all.reduce((sum, { balance }) => sum + balance, 0)).toBe(OPENING * NAMES.length)
         return all.flatMap((account) => account.paid)

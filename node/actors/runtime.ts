@@ -285,13 +285,21 @@ export class Runtime {
       target: (key) => this.#target(typeOfActor(key), nameOfActor(key)),
       waits: this.#waits,
     })
-    this.transactions = new AppTransactions(this.#coordinator)
     this.#subscriptions = new Subscriptions(services, () => this.#hosting.watches)
     this.kv = new KeyValue({
       ...services,
       call: (shard, method, args, options) =>
         this.#client.call(this.#target(KV_TYPE, shard), method, args, options),
       watch: (shard, ...watched) => this.#watch(this.#target(KV_TYPE, shard), ...watched),
+    })
+    this.transactions = new AppTransactions(this.#coordinator, {
+      actor: this.#actor,
+      call: (...call) => this.call(...call),
+      index: this.index,
+      kv: this.kv,
+      hasActor: (...actor) => this.has(...actor),
+      createActor: (...actor) => this.create(...actor),
+      deleteActor: (...actor) => this.deleteActor(...actor),
     })
     const parts: RuntimeParts = {
       ...services,
@@ -511,6 +519,12 @@ export class Runtime {
   /** Resolves when the actor's tombstone is durable. */
   async delete(type: string | ActorClass, name: string, how: DeleteOptions & Patience = {}): Promise<void> {
     await this.#adminCall(this.#appTarget(type, name), DELETE, how)
+  }
+
+  /** {@link delete} for an app, whose options are checked. */
+  async deleteActor(type: string | ActorClass, name: string, options: DeleteOptions = {}): Promise<void> {
+    checkNames(options, { force: true, keepName: true }, 'options')
+    await this.delete(type, name, options)
   }
 
   async import(type: string | ActorClass, actor: ImportedActor, options: ImportOptions): Promise<boolean> {

@@ -33,7 +33,7 @@ import type { MigrateOptions } from './migrations.ts'
 import type { RestoreActorsOptions, RestoredActors } from './restoring.ts'
 import type { Services } from './services.ts'
 import type { ActorName, CopyStatus, GroupStatus, IndexNotice, PeerRef, Risk } from './status.ts'
-import type { TransactionOptions, TransactionWork } from './transactions.ts'
+import type { TakingTx, TransactionOptions, TransactionWork } from './transactions.ts'
 import type { WorkflowPage, WorkflowQuery } from './workflow-types.ts'
 
 /** Time-outs and limits of the protocol, explained in mesh/settings.ts. Omitted ones keep their defaults. */
@@ -539,11 +539,14 @@ export interface MeshNode {
    */
   hasActor(type: ActorClass | string, name: string): Promise<boolean>
   /**
-   * Runs `work` as a transaction: its calls, sends, `createActor` and `deleteActor` take effect together when it returns, or
-   * not at all. It runs again after a conflict. Rejects with what `work` throws, with TAKEN or TRANSACTION_LIMIT, or like a
-   * call. Only an error with `executed: 'unknown'` leaves open whether it has committed. Needs the role `host`.
+   * Runs `work` as a transaction: what it does through its parameter `tx` takes effect together when it returns, or not at
+   * all. It runs again after a conflict. Rejects with what `work` throws, with TAKEN, KEY_REUSED or TRANSACTION_LIMIT, or like
+   * a call. Only an error with `executed: 'unknown'` leaves open whether it has committed. Needs the role `host`.
    */
-  transaction<Result>(work: TransactionWork<Result>, options?: TransactionOptions): Promise<Result>
+  transaction<Result, Work = unknown>(
+    work: TransactionWork<Result> & TakingTx<Work>,
+    options?: TransactionOptions,
+  ): Promise<Result>
   /** Finds actors by their state: `await node.index(Ticket, 'mine').page({ prefix: [me] })`. */
   readonly index: IndexOf
   /** Reads many states in one go: `await node.states(User, ['ada', 'bob'])`. */

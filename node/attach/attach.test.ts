@@ -12,6 +12,7 @@ import { type InternalOptions, ON_COST, SESSION } from '../actors/call/internal-
 import { restoreOne } from '../actors/test-support/restore-one.ts'
 import { AppTransactions } from '../actors/transaction/app-transactions.ts'
 import { CLOSE } from '../api/close.ts'
+import type { Transaction } from '../api/transactions.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions, PublicError, type RefOf } from '../index.ts'
 import { ControlSocket } from '../ops/control/socket.ts'
@@ -94,44 +95,51 @@ test('an attached node has the API of its holder, and is no member of its own', 
 test('its transactions commit together or not at all', async () => {
   const { start } = await machine()
   const [, node] = [await start(), await start()]
-  const [ada, bob] = [node.actor(Purse, 'ada'), node.actor(Purse, 'bob')]
-  const pay = async () => {
-    await ada.add(-1)
-    return node.transaction(() => bob.add())
+  const pay = async (tx: Transaction) => {
+    await tx.actor(Purse, 'ada').add(-1)
+    return tx.actor(Purse, 'bob').add()
   }
   await Promise.all(Array.from({ length: 10 }, () => node.transaction(pay)))
   const mistake = new RangeError('no')
   let late: Promise<unknown> | undefined
-  const failing = node.transaction(async () => {
-    await pay()
-    await bob.send.add()
-    expect((await node.index(Purse, 'byCoins').get(11))?.name).toBe('bob')
+  const failing = node.transaction(async (tx) => {
+    await pay(tx)
+    await tx.actor(Purse, 'bob').send.add()
+    await tx.kv.put('paid', true)
+    await tx.createActor(Purse, 'cid')
+    await node.actor(Purse, 'stranger').add()
+    expect((await tx.index(Purse, 'byCoins').get(11))?.name).toBe('bob')
     late = sleep(200)
-      .then(() => bob.add())
+      .then(() => tx.actor(Purse, 'bob').add())
       .catch((error) => error.code)
     throw mistake
   })
   await expect(failing).rejects.toBe(mistake)
   expect(await late).toBe('BAD_STATE_CHANGE')
-  for (const _ of [1, 2]) expect(await node.transaction(pay, { idempotencyKey: 'once' })).toBe(11)
-  expect(await node.transaction(async () => (await ada.coins()) + (await bob.coins()))).toBe(0)
+  expect([await node.kv.get('paid'), await node.hasActor(Purse, 'cid')]).toEqual([undefined, false])
+  const once = { idempotencyKey: 'once', name: 'pay', args: [node.actor(Purse, 'bob')] }
+  for (const _ of [1, 2]) expect(await node.transaction(pay, once)).toBe(11)
+  await expect(node.transaction(pay, { ...once, args: [] })).rejects.toMatchObject({ code: 'KEY_REUSED' })
+  await expect(node.transaction((_) => node.actor(Purse, 'stranger').add())).rejects.toThrow('tx.actor')
+  const coins = (name: string) => node.actor(Purse, name).coins()
+  expect(await Promise.all(['ada', 'bob', 'stranger'].map(coins))).toEqual([-11, 11, 2])
 })
 
 test('[process-owns-commit]: a transaction whose holder ends just after the commit does not run again', async () => {
   const { start } = await machine()
   const [holder, node] = [await start(), await start()]
   // The holder has the outcome, and never passes it on.
-  const { run } = AppTransactions.prototype
-  using _ = vi.spyOn(AppTransactions.prototype, 'run').mockImplementationOnce(async function (
+  const { coordinate } = AppTransactions.prototype
+  using _ = vi.spyOn(AppTransactions.prototype, 'coordinate').mockImplementationOnce(async function (
     this: AppTransactions,
     ...args
   ) {
-    await run.apply(this, args)
+    await coordinate.apply(this, args)
     await holder[CLOSE]()
   })
-  const purses = ['ada', 'bob'].map((name) => node.actor(Purse, name))
-  expect(await node.transaction(() => Promise.all(purses.map((purse) => purse.add())))).toEqual([1, 1])
-  expect(await purses[1]!.coins()).toBe(1)
+  const addBoth = (tx: Transaction) => Promise.all(['ada', 'bob'].map((name) => tx.actor(Purse, name).add()))
+  expect(await node.transaction(addBoth)).toEqual([1, 1])
+  expect(await node.actor(Purse, 'bob').coins()).toBe(1)
 })
 
 /** Keeps a node busy with every kind of change. The returned function ends that, and checks that each took effect once. */
@@ -152,7 +160,11 @@ function load(node: MeshNode, prefix = ''): () => Promise<void> {
       ]),
     ),
     loop(() => purse('outer').addTo(`${prefix}inner`, 20)),
-    loop(() => node.transaction(() => Promise.all([purse('from').add(-1), purse('to').add()]))),
+    loop(() =>
+      node.transaction((tx) =>
+        Promise.all([tx.actor(Purse, `${prefix}from`).add(-1), tx.actor(Purse, `${prefix}to`).add()]),
+      ),
+    ),
     loop((n) =>
       node.createActor(Purse, `${prefix}${n}`).then(() => node.deleteActor(Purse, `${prefix}${n}`)),
     ),

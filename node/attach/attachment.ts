@@ -4,17 +4,17 @@
 //   holder, as after a crash. So a planned stop and `kill -9` take one path. The exception is a call that may have run,
 //   and allows no retry.
 
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { once } from 'node:events'
 import { type BootId, bootId } from '../../mesh/ids.ts'
 import { forwarding, goesToNextHolder } from '../actors/call/forwarded.ts'
 import { ON_COST, SESSION } from '../actors/call/internal-options.ts'
-import { lateCall } from '../actors/call/scope.ts'
 import { toFrame } from '../actors/messages/remote-error.ts'
-import type { Committer } from '../actors/transaction/app-transactions.ts'
+import type { Committer, Perform } from '../actors/transaction/app-transactions.ts'
+import { lateCall } from '../actors/transaction/limits.ts'
+import type { Enter } from '../actors/transaction/tx.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import { MeshError, MeshUnavailableError } from '../api/errors.ts'
-import type { TransactionWork } from '../api/transactions.ts'
+import type { TransactionOptions } from '../api/transactions.ts'
 import { MESH } from '../driver/mesh-handle.ts'
 import type { Page } from '../ops/metrics/server.ts'
 import type { Node } from '../peer/node.ts'
@@ -56,8 +56,8 @@ export class Attachment {
   readonly #init: AttachmentInit
   readonly #handlers: Handlers
   readonly #watches = new Map<number, ServedWatch>()
-  /** The asynchronous contexts of the running functions of transactions. */
-  readonly #runs = new Map<number, ReturnType<typeof AsyncLocalStorage.snapshot>>()
+  /** For each running function of a transaction, the way into its attempt. */
+  readonly #runs = new Map<number, Enter>()
   readonly #calls = new Set<Promise<unknown>>()
   #lastRun = 0
 
@@ -189,12 +189,16 @@ export class Attachment {
   }
 
   #transaction(options: CallOptions, { back }: Asked<Requests['transaction'][1]>): Promise<unknown> {
-    const work: TransactionWork<unknown> = ({ signal }) => {
+    const work: Perform = (enter, signal) => {
       const run = ++this.#lastRun
-      this.#runs.set(run, AsyncLocalStorage.snapshot())
+      this.#runs.set(run, enter)
       return back(run, signal).finally(() => this.#runs.delete(run))
     }
-    return this.#init.peer.runtime.transactions.run(work, options, back as Committer)
+    return this.#init.peer.runtime.transactions.coordinate(
+      work,
+      options as TransactionOptions,
+      back as Committer,
+    )
   }
 
   async #events(event: Requests['events'][0], { signal, back }: Asked<Requests['events'][1]>): Promise<void> {

@@ -11,6 +11,7 @@ import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
 import { parseActorKey } from '../../mesh/ids.ts'
 import { shardNumberOf } from '../../mesh/registry/shard-table.ts'
 import { checkedAddress } from '../actors/archive/archive-reader.ts'
+import { noteBypass } from '../actors/call/bypass.ts'
 import { about } from '../actors/call/call-errors.ts'
 import { encodedWithin, throwHere } from '../actors/call/client.ts'
 import { feedLoops, type OpenFeed } from '../actors/call/feed-loops.ts'
@@ -64,7 +65,7 @@ import {
   type Viewed,
 } from './protocol.ts'
 import { Tenancy, type TenancyInit } from './tenancy.ts'
-import { currentRun, forwardTransaction, isFromRun } from './transactions.ts'
+import { currentRun, forwardTransaction } from './transactions.ts'
 import { type Holders, LastingWatch } from './watches.ts'
 
 type Type = string | ActorClass
@@ -210,7 +211,7 @@ class ProcessNode {
   /** The peer, if the running code can use it directly. */
   #peer(): Node | undefined {
     if (currentScope() !== undefined) return this.#tenancy.peer
-    return isFromRun() ? undefined : this.#tenancy.direct
+    return currentRun() ? undefined : this.#tenancy.direct
   }
 
   async #forward<K extends Kind>(request: Request<K>): Promise<unknown> {
@@ -220,7 +221,8 @@ class ProcessNode {
         { executed: 'no' },
       )
     if (request.to !== undefined) refuseLateCall()
-    const run = currentRun(this.#forwarder)
+    const run = currentRun()
+    if (run === undefined && request.to !== undefined) noteBypass(request.to)
     try {
       return await this.#forwarder.ask({ ...request, run })
     } catch (error) {
@@ -404,7 +406,13 @@ class ProcessNode {
   transaction<Result>(work: TransactionWork<Result>, options: TransactionOptions = {}): Promise<Result> {
     return this.#either(
       (peer) => peer.transaction(work, options),
-      () => forwardTransaction(this.#forwarder, this.#makeRef, work, options),
+      () =>
+        forwardTransaction(
+          this.#forwarder,
+          { node: this as unknown as MeshNode, makeRef: this.#makeRef },
+          work,
+          options,
+        ),
     )
   }
 
@@ -423,9 +431,7 @@ class ProcessNode {
       changedRows: () => {
         const peer = this.#peer()
         if (peer !== undefined) return at(peer).changedRows()
-        return (
-          currentRun(this.#forwarder) && (this.#forward({ kind: 'changedRows', what, body: named }) as never)
-        )
+        return currentRun() && (this.#forward({ kind: 'changedRows', what, body: named }) as never)
       },
     })
   }) as IndexOf

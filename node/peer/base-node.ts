@@ -215,9 +215,8 @@ export abstract class BaseNode {
     checkNames(options, { force: true }, 'options')
     return this.#parts.runtime.restart(type, name, options)
   }
-  async deleteActor(type: string | ActorClass, name: string, options: DeleteOptions = {}): Promise<void> {
-    checkNames(options, { force: true, keepName: true }, 'options')
-    return this.#parts.runtime.delete(type, name, options)
+  deleteActor(type: string | ActorClass, name: string, options?: DeleteOptions): Promise<void> {
+    return this.#parts.runtime.deleteActor(type, name, options)
   }
   async deleteType(type: string): Promise<void> {
     const name = this.#parts.runtime.typeName(type)

@@ -9,6 +9,7 @@ import { step } from '../../node/actors/messages/transaction-frames.ts'
 import { STEP } from '../../node/actors/type/reserved.ts'
 import { Actor } from '../../node/api/actor.ts'
 import { unique } from '../../node/api/indexes.ts'
+import type { Transaction } from '../../node/api/transactions.ts'
 import { sleep } from '../../node/ports/timing.ts'
 import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { code, watch } from '../actor-stage.ts'
@@ -149,10 +150,10 @@ describe.each(['method', 'function'])('a %s takes effect once', (kind) => {
   test.each(cases)('with a %s of %s before "%s"', async (fault, name, what) => {
     const at = await stage()
     const { purse, app, mesh } = at
-    const work = async (): Promise<void> => {
-      await purse('a').put(-5)
-      await purse('c').coins()
-      await purse('b').put(5)
+    const work = async (tx: Transaction): Promise<void> => {
+      await tx.actor(Purse, 'a').put(-5)
+      await tx.actor(Purse, 'c').coins()
+      await tx.actor(Purse, 'b').put(5)
     }
     at.hold(what)
     const given = code(kind === 'method' ? purse('a').give() : app.transactions.run(work))
@@ -209,9 +210,9 @@ describe('the commit', () => {
   test('[no-half-call-commits]: a call without an answer fails the transaction although its error is caught', async () => {
     const at = await stage()
     at.hold('put b')
-    const given = at.app.transactions.run(async () => {
-      await code(at.purse('b').with({ timeoutMs: 200 }).put(5))
-      await at.purse('a').put(-5)
+    const given = at.app.transactions.run(async (tx) => {
+      await code(tx.actor(Purse, 'b').with({ timeoutMs: 200 }).put(5))
+      await tx.actor(Purse, 'a').put(-5)
     })
     const ended = await at.mesh.await(code(given))
     at.pass()
@@ -443,10 +444,10 @@ test('the key-value store takes part', async () => {
   const at = await stage()
   const { kv, transactions } = at.app
   const set = (value: number, fails: boolean) =>
-    transactions.run(async () => {
-      await kv.put('k', value)
-      await at.purse('a').put(value)
-      expect(await kv.get('k')).toMatchObject({ value })
+    transactions.run(async (tx) => {
+      await tx.kv.put('k', value)
+      await tx.actor(Purse, 'a').put(value)
+      expect(await tx.kv.get('k')).toMatchObject({ value })
       if (fails) throw new Error('no')
     })
   await at.mesh.await(set(1, false))

@@ -3,6 +3,7 @@
 
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { ActorError, MeshError, PublicError } from '../../node/api/errors.ts'
+import type { Transaction } from '../../node/api/transactions.ts'
 import { anomalies, notAtomic, type Operation } from '../../testnet/check/serializability.ts'
 import { EPOCH, nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
@@ -200,11 +201,14 @@ class TransactionsRun extends AppRun {
       if (kind === 'plain') return [[first, (await call(action, id)) as string[]]]
       if (kind === 'later') return call('later', plan, how).then(() => [])
       if (kind === 'method') return (await call('run', plan)) as Seen
-      return runtime.transactions.run(async () => {
-        const seen = await callSteps((name) => runtime.ref('List', name), plan, 0)
-        if (plan.throws) throw new PublicError('REFUSED', 'as planned')
-        return seen
-      }, options)
+      return runtime.transactions.run(
+        async (tx) => {
+          const seen = await callSteps((name) => tx.actor('List', name), plan, 0)
+          if (plan.throws) throw new PublicError('REFUSED', 'as planned')
+          return seen
+        },
+        options && { ...options, name: 'run', args: [plan] },
+      )
     }
     let tries = 0
     this.#operations.push(operation)
@@ -256,8 +260,9 @@ class TransactionsRun extends AppRun {
   }
 
   readonly #countSeats = async (runtime: Runtime): Promise<void> => {
-    const seatOf = (name: string) => unless('NOT_FOUND', runtime.call('Guest', name, 'seat', []))
-    const seats = await this.#checked(runtime.transactions.run(() => Promise.all(GUESTS.map(seatOf))))
+    const seatsIn = (tx: Transaction) =>
+      Promise.all(GUESTS.map((name) => unless('NOT_FOUND', tx.call('Guest', name, 'seat', []))))
+    const seats = await this.#checked(runtime.transactions.run(seatsIn))
     if (seats.filter(Boolean).sort().join() !== SEATS.join())
       this.#wrong.push(`the seats are ${seats.join()}`)
   }
@@ -274,13 +279,13 @@ class TransactionsRun extends AppRun {
 
   /** At one moment, because alarms may still be running. */
   async #lists(): Promise<Lists> {
-    const read = (runtime: Runtime) =>
+    const read = (tx: Transaction) =>
       Promise.all(
         [...LISTS, TOLD].map(
-          async (name) => [name, (await runtime.call('List', name, 'read', [])) as string[]] as const,
+          async (name) => [name, (await tx.call('List', name, 'read', [])) as string[]] as const,
         ),
       )
-    return new Map(await this.ask((runtime) => runtime.transactions.run(() => read(runtime))))
+    return new Map(await this.ask((runtime) => runtime.transactions.run(read)))
   }
 
   /** Waits for those operations and for all sends, each of which has to arrive once. */

@@ -101,8 +101,8 @@ test('explains what a busy actor waits for, and names the call to end', async ()
 test('explains which transaction holds an actor', async () => {
   const mesh = await start()
   for (const name of ['ada', 'bob', 'cid', 'eve']) await mesh.node.createActor(Cart, name)
-  const hanging = mesh.node.transaction(() =>
-    mesh
+  const hanging = mesh.node.transaction((tx) =>
+    tx
       .actor(Cart, 'eve')
       .add()
       .then(() => new Promise(() => {})),

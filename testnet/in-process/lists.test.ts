@@ -31,7 +31,8 @@ test("the mesh's own actors are not counted, and are listed only by their type",
   onTestFinished(() => mesh[Symbol.asyncDispose]())
   const { node } = mesh
   await Promise.all([node.actor(Room, 'a').open(), node.actor(RoomKey, 'b').open()])
-  const keep = (n: number) => node.transaction(() => node.kv.put(`${n}`, n), { idempotencyKey: `${n}` })
+  const keep = (n: number) =>
+    node.transaction((tx) => tx.kv.put(`${n}`, n), { idempotencyKey: `${n}`, name: 'keep', args: [n] })
   for (let n = 0; n < 120; n++) await keep(n)
   await mesh.advance('2 seconds')
   const first = await node.actors({ limit: 1 })

@@ -102,7 +102,7 @@ test('[kept-entries-fit-state]: the rows are those of the state, however that ha
         if (kind === 'like') await article.like([user])
         else if (kind === 'refused')
           await expect(article.alias(['taken'], 'eve')).rejects.toMatchObject({ code: 'TAKEN' })
-        else if (kind === 'transaction') await node.transaction(() => article.unlike(user))
+        else if (kind === 'transaction') await node.transaction((tx) => tx.actor(Article, name).unlike(user))
         else if (kind === 'restore') await restoreOne(node, 'Article', name, { record })
         else if (kind === 'restart') await node.restartActor(Article, name)
         else if (kind === 'import') {

@@ -108,11 +108,12 @@ test('pairs change with their transaction, or not at all', async () => {
   const { node, of, left } = await stage()
   await of('ada', 'tea').add()
   const move = () =>
-    node.transaction(async () => {
-      await of('ada', 'tea').remove()
-      await of('ada', 'jam').add()
-      await node.actor(Article, 'jam').check()
-      return of('ada', 'jam').has()
+    node.transaction(async (tx) => {
+      const jam = tx.actor(Favourite, pair('ada', 'jam'))
+      await tx.actor(Favourite, pair('ada', 'tea')).remove()
+      await jam.add()
+      await tx.actor(Article, 'jam').check()
+      return jam.has()
     })
   await expect(move()).rejects.toMatchObject({ code: 'NOT_FOUND' })
   expect(await left()).toEqual(['ada:tea'])

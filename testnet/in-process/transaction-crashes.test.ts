@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { Actor, type Workflow } from '../../node/index.ts'
+import { Actor, type Transaction, type Workflow } from '../../node/index.ts'
 import { createGateway, defineGateway } from '../../node/web/http/index.ts'
 import { everyCrash, type TestMesh } from './index.ts'
 
@@ -44,14 +44,14 @@ async function balances(mesh: TestMesh): Promise<string> {
   return `${await mesh.actor(Account, 'ada').add(0)},${await mesh.actor(Account, 'shop').add(0)}`
 }
 
-const ofApp = (mesh: TestMesh) => async () => {
-  await mesh.actor(Account, 'shop').add(30)
-  return mesh.actor(Account, 'ada').add(-30)
+const ofApp = async (tx: Transaction) => {
+  await tx.actor(Account, 'shop').add(30)
+  return tx.actor(Account, 'ada').add(-30)
 }
 
 test.each([
   ['a method', (mesh: TestMesh) => mesh.actor(Account, 'ada').transfer('shop')],
-  ['a function', (mesh: TestMesh) => mesh.node.transaction(ofApp(mesh))],
+  ['a function', (mesh: TestMesh) => mesh.node.transaction(ofApp)],
 ])('%s takes effect once, and wholly or not at all if its caller is lost', async (_, transfer) => {
   const withoutCaller = new Set<string>()
   const crashes = await everyCrash(options, async (mesh) => {
@@ -67,7 +67,7 @@ test.each([
 test('a function with a key takes effect once, although its lost caller repeats it', async () => {
   const only = (crash: string) => crash.endsWith('with caller')
   const crashes = await everyCrash({ ...options, only }, async (mesh) => {
-    const transfer = () => mesh.node.transaction(ofApp(mesh), { idempotencyKey: 'k' })
+    const transfer = () => mesh.node.transaction(ofApp, { idempotencyKey: 'k', name: 'pay', args: [] })
     expect([await transfer().catch(transfer), await balances(mesh)]).toEqual([70, AFTER])
   })
   expect(crashes).toContainEqual(expect.stringContaining('the host of mesh:receipts'))

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Actor, index } from '../../node/index.ts'
+import { Actor, index, type Transaction } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 class Project extends Actor {
@@ -11,9 +11,9 @@ test('a transaction that waits for an index is repeated until its caller gives u
   await using mesh = await createTestMesh({ peers: [{}, {}, { actors: { Project } }], log: () => {} })
   await mesh.crash(2)
   let attempts = 0
-  const count = () => {
+  const count = (tx: Transaction) => {
     attempts++
-    return mesh.node.index(Project, 'all').count({})
+    return tx.index(Project, 'all').count({})
   }
   const ended = mesh.node.transaction(count, { timeoutMs: 20_000 }).catch(({ code }) => code)
   await mesh.advance('1 minute')

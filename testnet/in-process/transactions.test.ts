@@ -2,7 +2,15 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { Actor, index, type MeshNode, PublicError, unique, type Workflow } from '../../node/index.ts'
+import {
+  Actor,
+  index,
+  type MeshNode,
+  PublicError,
+  type Transaction,
+  unique,
+  type Workflow,
+} from '../../node/index.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 
 class Purse extends Actor {
@@ -196,8 +204,8 @@ describe.each([1, 3])('with %i peers', (peers) => {
   test('later calls see the earlier ones, and plain reads do not', async () => {
     const mesh = await meshOf(peers)
     const [reached, goOn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-    const running = mesh.node.transaction(async () => {
-      const bob = mesh.actor(Purse, 'b')
+    const running = mesh.node.transaction(async (tx) => {
+      const bob = tx.actor(Purse, 'b')
       await bob.put(1)
       await bob.note('one')
       await bob.put(2)
@@ -225,9 +233,9 @@ describe.each([1, 3])('with %i peers', (peers) => {
           .actor(Purse, from)
           .give(to, n)
           .then(() => 4000)
-      return mesh.node.transaction(async () => {
-        await mesh.actor(Purse, from).put(-n)
-        await mesh.actor(Purse, to).put(n)
+      return mesh.node.transaction(async (tx) => {
+        await tx.actor(Purse, from).put(-n)
+        await tx.actor(Purse, to).put(n)
         return 4000
       })
     })
@@ -282,10 +290,10 @@ describe.each([1, 3])('with %i peers', (peers) => {
     const mesh = await meshOf(peers)
     await mesh.actor(User, 'ada').join('x')
     const join = (one: string, other: string) =>
-      mesh.node.transaction(async () => {
-        await mesh.actor(Purse, 'f').put(1)
-        await mesh.actor(User, 'bob').join(one)
-        await mesh.actor(User, 'eve').join(other)
+      mesh.node.transaction(async (tx) => {
+        await tx.actor(Purse, 'f').put(1)
+        await tx.actor(User, 'bob').join(one)
+        await tx.actor(User, 'eve').join(other)
       })
     await expect(join('y', 'x')).rejects.toMatchObject({ code: 'TAKEN', index: 'handle' })
     await expect(join('y', 'y')).rejects.toMatchObject({ code: 'TAKEN', index: 'handle' })
@@ -304,20 +312,20 @@ describe.each([1, 3])('with %i peers', (peers) => {
   test('of two transactions that want the same two values, one gets both', async () => {
     const mesh = await meshOf(peers)
     const join = (x: string, y: string) =>
-      mesh.node.transaction(() => Promise.all([mesh.actor(User, x).join('x'), mesh.actor(User, y).join('y')]))
+      mesh.node.transaction((tx) => Promise.all([tx.actor(User, x).join('x'), tx.actor(User, y).join('y')]))
     const codes = await Promise.all([codeOf(join('a', 'd')), codeOf(join('b', 'c'))])
     expect(codes.sort()).toEqual(['TAKEN', 'ok'])
   })
 
   test('a lookup by a unique key sees the changes of its transaction', async () => {
     const mesh = await meshOf(peers)
-    const find = async (handle: string) => (await mesh.node.index(User, 'handle').get(handle))?.name
     await Promise.all([mesh.actor(User, 'ada').join('x'), mesh.actor(User, 'eve').join('e')])
-    const seen = await mesh.node.transaction(async () => {
-      await mesh.actor(User, 'ada').rename('y')
-      await mesh.actor(User, 'bob').join('z')
-      await mesh.node.deleteActor(User, 'eve')
-      const exist = [await mesh.node.hasActor(User, 'bob'), await mesh.node.hasActor(User, 'eve')]
+    const seen = await mesh.node.transaction(async (tx) => {
+      const find = async (handle: string) => (await tx.index(User, 'handle').get(handle))?.name
+      await tx.actor(User, 'ada').rename('y')
+      await tx.actor(User, 'bob').join('z')
+      await tx.deleteActor(User, 'eve')
+      const exist = [await tx.hasActor(User, 'bob'), await tx.hasActor(User, 'eve')]
       return [...(await Promise.all([...'xyze'].map(find))), ...exist]
     })
     expect(seen).toEqual([undefined, 'ada', 'bob', undefined, true, false])
@@ -345,8 +353,8 @@ describe.each([1, 3])('with %i peers', (peers) => {
   test('an actor that was found absent has to be absent at the commit', async () => {
     const mesh = await meshOf(peers)
     const unlessOther = (own: string, other: string) =>
-      mesh.node.transaction(async () => {
-        if (!(await mesh.node.hasActor(User, other))) await mesh.actor(User, own).join('')
+      mesh.node.transaction(async (tx) => {
+        if (!(await tx.hasActor(User, other))) await tx.actor(User, own).join('')
       })
     await Promise.all([unlessOther('a', 'b'), unlessOther('b', 'a')])
     const exist = await Promise.all([mesh.node.hasActor(User, 'a'), mesh.node.hasActor(User, 'b')])
@@ -356,11 +364,11 @@ describe.each([1, 3])('with %i peers', (peers) => {
   test('an idempotency key covers the whole, for a method and for a function', async () => {
     const mesh = await meshOf(peers)
     const give = () => mesh.actor(Purse, 'a').with({ idempotencyKey: 'k' }).give('b', 1)
-    const work = async () => {
-      await mesh.actor(Purse, 'b').send.note('sent')
-      return mesh.actor(Purse, crypto.randomUUID()).give('b', 10)
+    const work = async (tx: Transaction) => {
+      await tx.actor(Purse, 'b').send.note('sent')
+      return tx.actor(Purse, crypto.randomUUID()).give('b', 10)
     }
-    const run = () => mesh.node.transaction(work, { idempotencyKey: 'k' })
+    const run = () => mesh.node.transaction(work, { idempotencyKey: 'k', name: 'give', args: ['b', 10] })
     expect(await Promise.all([give(), give(), run(), run()])).toEqual([9, 9, 0, 0])
     await mesh.deploy()
     expect([await give(), await run()]).toEqual([9, 0])
@@ -433,35 +441,26 @@ describe('[obstacle-comes-first], while an attempt takes its first locks', () =>
 describe('[no-half-call-commits]', () => {
   test('the error of a call that has changed nothing can be caught', async () => {
     const mesh = await meshOf(3)
-    await mesh.node.transaction(async () => {
-      await mesh.actor(Purse, 'a').put(1)
-      expect(await codeOf(mesh.actor(Purse, 'a').put(-20))).toBe('EMPTY')
-      expect(await codeOf(mesh.actor(User, 'nobody').handle())).toBe('NOT_FOUND')
+    await mesh.node.transaction(async (tx) => {
+      await tx.actor(Purse, 'a').put(1)
+      expect(await codeOf(tx.actor(Purse, 'a').put(-20))).toBe('EMPTY')
+      expect(await codeOf(tx.actor(User, 'nobody').handle())).toBe('NOT_FOUND')
     })
     expect(await coinsOf(mesh, 'a')).toEqual([11])
   })
 
-  test.each([
-    ['a method', (mesh: TestMesh) => mesh.actor(Purse, 'a').give('b', 20)],
-    [
-      'an inner transaction',
-      (mesh: TestMesh) =>
-        mesh.node.transaction(async () => {
-          await mesh.actor(Purse, 'b').put(20)
-          await mesh.actor(Purse, 'a').put(-20)
-        }),
-    ],
-  ])('the error of %s that has changed a third actor cannot', async (_, half) => {
+  test('the error of a method that has changed a third actor cannot', async () => {
     const mesh = await meshOf(3)
-    expect(await codeOf(mesh.node.transaction(() => codeOf(half(mesh))))).toBe('EMPTY')
+    const half = mesh.node.transaction((tx) => codeOf(tx.actor(Purse, 'a').give('b', 20)))
+    expect(await codeOf(half)).toBe('EMPTY')
     expect(await coinsOf(mesh, 'ab')).toEqual([10, 10])
   })
 
   test('a call that is not awaited fails it, and code that goes on after its end makes no call', async () => {
     const mesh = await meshOf(3)
     const late: Promise<unknown>[] = []
-    const forgetful = mesh.node.transaction(() => {
-      late.push(codeOf(mesh.actor(Purse, 'a').put(1)).then(() => codeOf(mesh.actor(Purse, 'b').put(1))))
+    const forgetful = mesh.node.transaction((tx) => {
+      late.push(codeOf(tx.actor(Purse, 'a').put(1)).then(() => codeOf(tx.actor(Purse, 'b').put(1))))
     })
     await expect(forgetful).rejects.toThrow('did not await its call of Purse/a.put')
     const slow = Promise.withResolvers<void>()
@@ -490,7 +489,7 @@ describe('limits', () => {
       root: () => ada.run(slow),
       nested: () => ada.run(script((self) => self.purse('b').plain(slow))),
       app: () =>
-        mesh.node.transaction(() => scripts[slow]!({ purse: (name) => mesh.actor(Purse, name) } as Purse)),
+        mesh.node.transaction((tx) => scripts[slow]!({ purse: (name) => tx.actor(Purse, name) } as Purse)),
     }
     const ended = codeOf(hang[where as keyof typeof hang]())
     // In small steps, because after one jump all time limits would end together.
@@ -508,29 +507,50 @@ describe('limits', () => {
 
   test('what cannot take part is refused with advice', async () => {
     const mesh = await meshOf(3)
-    const { node, actor } = mesh
-    const ada = actor(Purse, 'a')
-    const refused = async (work: () => Promise<unknown>, text: string) =>
+    const { node } = mesh
+    const ada = mesh.actor(Purse, 'a')
+    const refused = async (work: (tx: Transaction) => Promise<unknown>, text: string) =>
       expect(node.transaction(work)).rejects.toThrow(text)
-    await refused(() => actor(Legacy, 'x').add(), 'keeps its state in its own fields')
-    await refused(() => ada.with({ idempotencyKey: 'k' }).put(1), 'Give the key to the transaction')
-    await refused(() => node.restartActor(Purse, 'a'), "can't be a part of a transaction")
-    await expect(ada.plain(script(() => node.transaction(() => {})))).rejects.toThrow('options.transactions')
+    await refused((tx) => tx.actor(Legacy, 'x').add(), 'keeps its state in its own fields')
+    await refused(
+      (tx) => tx.actor(Purse, 'a').with({ idempotencyKey: 'k' }).put(1),
+      'Give the key to the transaction',
+    )
+    await expect(ada.plain(script(() => node.transaction((tx) => tx.kv.get('k'))))).rejects.toThrow(
+      'options.transactions',
+    )
     await expect(ada.plain(script((self) => self.give('b', 1)))).rejects.toThrow('this.give() outside of one')
     expect(await ada.run(script((self) => self.give('b', 1)))).toBe(9)
     await expect(ada.run(script((self) => self.purse('b').give('a', 1)))).rejects.toThrow('each actor waits')
   })
 })
 
+test('a key that another transaction has used is refused, also after a deployment', async () => {
+  const mesh = await meshOf(3)
+  const put = (name: string, coins: number) =>
+    mesh.node.transaction((tx) => tx.actor(Purse, 'a').put(coins), {
+      idempotencyKey: 'k',
+      name,
+      args: [coins],
+    })
+  expect(await Promise.all([put('pay', -3), codeOf(put('refund', -3))])).toEqual([7, 'KEY_REUSED'])
+  await mesh.deploy()
+  expect([await codeOf(put('pay', -4)), await put('pay', -3)]).toEqual(['KEY_REUSED', 7])
+  // @ts-expect-error: the key lacks its name and args
+  const unnamed = mesh.node.transaction((tx) => tx.actor(Purse, 'a').put(1), { idempotencyKey: 'other' })
+  await expect(unnamed).rejects.toThrow('Give it a name and args')
+  expect(await coinsOf(mesh, 'a')).toEqual([7])
+})
+
 test('the function keeps the asynchronous context of the app, and a signal cancels it', async () => {
   const mesh = await meshOf(3)
   const request = new AsyncLocalStorage<string>()
-  const read = async () => [await mesh.actor(Purse, 'a').coins(), request.getStore()]
+  const read = async (tx: Transaction) => [await tx.actor(Purse, 'a').coins(), request.getStore()]
   expect(await request.run('mine', () => mesh.node.transaction(read))).toEqual([10, 'mine'])
   const life = new AbortController()
   const cancelled = mesh.node.transaction(
-    async () => {
-      await mesh.actor(Purse, 'a').put(1)
+    async (tx) => {
+      await tx.actor(Purse, 'a').put(1)
       life.abort()
     },
     { signal: life.signal },
@@ -542,9 +562,9 @@ test('the function keeps the asynchronous context of the app, and a signal cance
 test('the key-value store takes part', async () => {
   const mesh = await meshOf(3)
   const set = (coins: number) =>
-    mesh.node.transaction(async () => {
-      for (const key of 'xy') await mesh.kv.put(key, coins)
-      await mesh.actor(Purse, 'a').put(coins)
+    mesh.node.transaction(async (tx) => {
+      for (const key of 'xy') await tx.kv.put(key, coins)
+      await tx.actor(Purse, 'a').put(coins)
     })
   expect([await codeOf(set(1)), await codeOf(set(-20))]).toEqual(['ok', 'EMPTY'])
   expect([await mesh.kv.get('x'), await mesh.kv.get('y')]).toMatchObject([{ value: 1 }, { value: 1 }])
@@ -552,7 +572,11 @@ test('the key-value store takes part', async () => {
 
 test('the actor that keeps the key of a function is not counted', async () => {
   const mesh = await meshOf(1)
-  await mesh.node.transaction(() => mesh.actor(Purse, 'a').put(1), { idempotencyKey: 'k' })
+  await mesh.node.transaction((tx) => tx.actor(Purse, 'a').put(1), {
+    idempotencyKey: 'k',
+    name: 'put',
+    args: [],
+  })
   await mesh.advance('1 minute')
   expect(mesh.node.status().actorsTotal).toBe(1)
 })
@@ -563,8 +587,8 @@ test('if the process of a function dies, its locks end without a change', async 
   await ada.put(0)
   const peer = (mesh.hostOf(ada) + 1) % 3
   const locked = Promise.withResolvers<void>()
-  const dying = mesh.peer(peer).transaction(async () => {
-    await mesh.peer(peer).actor(Purse, 'a').put(5)
+  const dying = mesh.peer(peer).transaction(async (tx) => {
+    await tx.actor(Purse, 'a').put(5)
     locked.resolve()
     await new Promise(() => {})
   })

@@ -26,6 +26,7 @@ import type { ErrorAnswer } from '../messages/frames.ts'
 import type { Query } from '../messages/watch-frames.ts'
 import { CONSUMERS_TYPE, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
+import { noteBypass } from './bypass.ts'
 import { about, cancelled, tooDeep, tooManyCalls, tooManyNestedCalls } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
@@ -170,6 +171,7 @@ export class Client {
     try {
       const scope = currentScope()
       if (scope === undefined) refuseLateCall()
+      if (scope === undefined) noteBypass(target.key)
       if (scope?.watched && how === 'call')
         return scope.watched
           .call(target, this.queryOf(target, method, args), options.mustExist === true)
@@ -292,6 +294,7 @@ export class Client {
         ended()
       })
     refuseLateCall()
+    noteBypass(target.key)
     checkSendOptions(options, `${target.key}.${method}`)
     const prepared = this.#prepare(undefined, 'call', target, method, args, {
       ...options,
@@ -580,7 +583,7 @@ function checkSendOptions(options: CallOptions, method: string): void {
   )
 }
 
-export function timeoutOf({ timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): number {
+export function timeoutOf({ timeoutMs = DEFAULT_TIMEOUT_MS }: Pick<CallOptions, 'timeoutMs'>): number {
   if (timeoutMs > 0 && !Number.isNaN(timeoutMs)) return Math.min(timeoutMs, MAX_TIMEOUT_MS)
   throw new BadInputError(`timeoutMs is ${timeoutMs}: give a number of milliseconds above 0`)
 }

@@ -33,18 +33,21 @@ export const NOT_METHODS: ReadonlySet<string> = new Set([
   '__proto__',
 ])
 
-/** Runs the start of a call or a send. `awaited`: the actor whose answer it needs; undefined for a send. */
-type Through = <T>(work: () => T, awaited: ActorKey | undefined) => T
+/** Runs the start of what a reference does. `awaited`: the actor whose answer is needed; undefined for a send. */
+interface Through {
+  request(start: () => Promise<unknown>, awaited: ActorKey | undefined): Promise<unknown>
+  watch(start: () => Watch<unknown>, awaited: ActorKey): Watch<unknown>
+}
 const THROUGH = Symbol('through')
 
-/** The same reference, whose calls and sends start inside `through`. */
+/** The same reference, whose calls, sends and watches start inside `through`. */
 export const madeThrough = (ref: AnyRef, through: Through): AnyRef => Reflect.get(ref, THROUGH)(through)
 
 const passing = (invoke: Invoke, key: ActorKey, through: Through): Invoke => ({
   ...invoke,
-  call: (...call) => through(() => invoke.call(...call), key),
-  send: (...send) => through(() => invoke.send(...send), undefined),
-  watch: (...watch) => through(() => invoke.watch(...watch), key),
+  call: (...call) => through.request(() => invoke.call(...call), key),
+  send: (...send) => through.request(() => invoke.send(...send), undefined) as Promise<void>,
+  watch: (...watch) => through.watch(() => invoke.watch(...watch), key),
 })
 
 export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions = {}): AnyRef {

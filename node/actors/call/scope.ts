@@ -89,8 +89,6 @@ export interface JoinedCall {
 /** For code that runs in a transaction (transaction/calls.ts). */
 export interface InTransaction {
   readonly isCommitted: boolean
-  /** The number of the code's own sends. */
-  sends: number
   /** The state of the running method. */
   draft: CallState | undefined
   /** Throws if the call cannot take part, or the attempt is over. */
@@ -119,7 +117,7 @@ export function refuseLateCall(): void {
   throw lateCall()
 }
 
-export const lateCall = (): StateError =>
+const lateCall = (): StateError =>
   new StateError(
     'this call comes from code of a transaction that has returned or failed, so it is not made. Await all work inside the transaction, or use ref.send',
   )
@@ -268,7 +266,6 @@ export class CallScope implements RunningCall {
   /** Makes a send. A turn of a workflow cannot await that, so a refusal is a mistake there: otherwise the send would be lost. */
   sending<T>(send: (outbox: Outbox) => T): T | undefined {
     try {
-      if (this.transaction) this.transaction.sends++
       return send(this.#outbox ?? this.changing('send'))
     } catch (error) {
       if (this.flow?.place !== 'turn') throw error

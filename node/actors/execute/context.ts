@@ -63,7 +63,8 @@ export class Context implements ActorContext, ContextData {
     return ((type: string, name: string, ...init: unknown[]): AnyRef => {
       const ref = this.#reachable.actor(type, name, ...init)
       if (namedCall(this) !== undefined) return ref
-      return madeThrough(ref, (work, awaited) => this.#fromCallback(work, awaited))
+      const through = <T>(work: () => T, awaited: ActorKey | undefined) => this.#fromCallback(work, awaited)
+      return madeThrough(ref, { request: through, watch: through })
     }) as ActorContext['actor']
   }
 

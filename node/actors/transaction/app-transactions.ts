@@ -3,30 +3,46 @@
 // primary finishes alone.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
+import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import { Actor } from '../../api/actor.ts'
+import type { CallOptions } from '../../api/call-options.ts'
 import { ActorDiedError, BadInputError, CallCancelledError, NotFoundError } from '../../api/errors.ts'
-import { checkDefined, checkNames } from '../../api/option-names.ts'
+import { checkNames } from '../../api/option-names.ts'
 import { running } from '../../api/running-call.ts'
-import type { TransactionOptions, TransactionWork } from '../../api/transactions.ts'
+import type { KeyedTransaction, TransactionOptions, TransactionWork } from '../../api/transactions.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { within } from '../../ports/timing.ts'
+import { noteBypass } from '../call/bypass.ts'
 import { timeoutOf } from '../call/client.ts'
 import { hashOf, keyOf } from '../call/keys.ts'
 import { checkedOptions } from '../call/ref.ts'
-import { type CallScope, currentScope, refuseLateCall } from '../call/scope.ts'
-import type { Target } from '../call/target.ts'
+import { currentScope } from '../call/scope.ts'
+import { encodeArguments, type Target } from '../call/target.ts'
 import type { Attempt } from '../messages/transaction-frames.ts'
 import { BUILT_IN, COMMIT, RECEIPTS_TYPE } from '../type/reserved.ts'
-import { CONFLICT, type Failure, fatal, TransactionCalls } from './calls.ts'
+import { CONFLICT, type Failure, fatal } from './calls.ts'
 import { type Coordinator, Transaction } from './coordinator.ts'
+import { keyReused } from './limits.ts'
+import { type Enter, runWithTx, type TxParts } from './tx.ts'
 import { isWriter, Voting } from './voting.ts'
 
 /** As long as an actor remembers a key, with room for clocks that differ. */
 const RECEIPT_MS = (24 * 60 + 5) * 60_000
 
+const OPTIONS = {
+  timeoutMs: true,
+  signal: true,
+  idempotencyKey: true,
+  keyOwner: true,
+  name: true,
+  args: true,
+}
+
 type Send = readonly [to: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array]
 type Returned = { readonly value: unknown }
+/** `digest`: of the name and the arguments of the transaction. */
+type Kept = Returned & { readonly digest: string }
 type Outcome = Returned | { readonly error: unknown }
 
 /** The call that asks the primary to commit. */
@@ -40,28 +56,43 @@ export interface Commit {
 /** Resolves with undefined if the attempt has committed, and with its setback if another one may. Otherwise it rejects. */
 export type Committer = (commit: Commit) => Promise<Failure | undefined>
 
+/** One run of the app's function, wherever that is. */
+export type Perform = (enter: Enter, signal: AbortSignal) => Promise<unknown>
+
 /** Throws BadInputError. */
 export function checkTransaction(work: unknown, options: TransactionOptions): void {
-  checkNames(options, { timeoutMs: true, signal: true, idempotencyKey: true, keyOwner: true }, 'options')
-  checkDefined(options, ['keyOwner'], 'options', 'for keys that all callers share')
-  if (typeof work !== 'function') throw new BadInputError('write node.transaction(async () => { … })')
-  checkedOptions(options)
+  checkNames(options, OPTIONS, 'options')
+  if (typeof work !== 'function') throw new BadInputError('write node.transaction(async (tx) => { … })')
+  const { name: _, args: __, ...ofCall } = options as KeyedTransaction
+  checkedOptions(ofCall as CallOptions)
+  keyOfTransaction(options)
+}
+
+/** Undefined without an idempotency key. Throws BadInputError. */
+function keyOfTransaction(options: TransactionOptions): CallKey | undefined {
+  if (options.idempotencyKey === undefined) return undefined
+  const { name, args } = options
+  if (typeof name !== 'string' || name === '' || !Array.isArray(args))
+    throw new BadInputError(
+      "a transaction with an idempotencyKey has to say what it does, so that another one with that key is not taken for its repeat. Give it a name and args: { idempotencyKey, name: 'refund', args: [orderId, cents] }",
+    )
+  return keyOf(options as CallOptions, name, encodeArguments(args, `the transaction ${name}`))
 }
 
 /**
  * A function has no actor that could keep its idempotency key and deliver its sends. So one that needs either makes this
  * actor a participant. Its lock lets repeats wait for each other.
  */
-export class Receipt extends Actor<{ returned?: Returned }> {
+export class Receipt extends Actor<{ returned?: Kept }> {
   static readonly actorName = RECEIPTS_TYPE
   static readonly [BUILT_IN] = true
   static readonly options = { idleMs: 5000 }
 
-  open(): Returned | undefined {
+  open(): Kept | undefined {
     return this.state.returned
   }
 
-  close(sends: readonly Send[], returned: Returned | undefined): void {
+  close(sends: readonly Send[], returned: Kept | undefined): void {
     for (const send of sends) currentScope()!.sending((outbox) => outbox.send(...send))
     if (returned === undefined) return this.context.deleteSelf()
     this.state.returned = returned
@@ -77,24 +108,30 @@ export class AppTransactions {
   /** A peer that leaves waits for these. */
   readonly open = new Set<Transaction>()
   readonly #coordinator: Coordinator
+  readonly #parts: TxParts
 
-  constructor(coordinator: Coordinator) {
+  constructor(coordinator: Coordinator, node: TxParts['node']) {
     this.#coordinator = coordinator
+    this.#parts = { node, makeRef: coordinator.init.makeRef }
+  }
+
+  async run<Result>(work: TransactionWork<Result>, options: TransactionOptions = {}): Promise<Result> {
+    checkTransaction(work, options)
+    const perform: Perform = (enter, signal) => runWithTx(work, this.#parts, enter, signal)
+    return (await this.coordinate(perform, options)) as Result
   }
 
   /** `commit`: an attached process makes that call itself, so that it learns the outcome even if this peer dies. */
-  async run<Result>(
-    work: TransactionWork<Result>,
-    options: TransactionOptions = {},
-    commit = this.commit,
-  ): Promise<Result> {
+  async coordinate(work: Perform, options: TransactionOptions, commit = this.commit): Promise<unknown> {
     const { mesh, clock, client } = this.#coordinator.init
-    checkTransaction(work, options)
     const { signal } = options
-    const key = keyOf(options, '', new Uint8Array())?.name
-    refuseLateCall()
-    const outer = currentScope()
-    if (outer !== undefined) return nested(outer, work, key)
+    const key = keyOfTransaction(options)
+    const caller = currentScope()?.chain.at(-1)
+    if (caller !== undefined)
+      throw new BadInputError(
+        `${caller} used node.transaction, which could not include its own state. Make the calls through this.context.actor, and list the method in options.transactions`,
+      )
+    noteBypass('node.transaction')
     checkHost(mesh, 'a transaction of the app')
     client.checkTakesWork()
     const deadline = clock.now() + timeoutOf(options)
@@ -117,8 +154,8 @@ export class AppTransactions {
     signal?.addEventListener('abort', cancel)
     this.open.add(transaction)
     try {
-      const receipt = actorKey(RECEIPTS_TYPE, key ?? seed.id)
-      return (await this.#insist(transaction, work, receipt, key !== undefined, deadline, commit)) as Result
+      const receipt = actorKey(RECEIPTS_TYPE, key?.name ?? seed.id)
+      return await this.#insist(transaction, work, receipt, key, deadline, commit)
     } finally {
       signal?.removeEventListener('abort', cancel)
       this.open.delete(transaction)
@@ -128,16 +165,16 @@ export class AppTransactions {
 
   async #insist(
     transaction: Transaction,
-    work: TransactionWork<unknown>,
+    work: Perform,
     receipt: ActorKey,
-    isKeyed: boolean,
+    key: CallKey | undefined,
     deadline: number,
     commit: Committer,
   ): Promise<unknown> {
     const { clock } = this.#coordinator.init
     for (;;) {
       const { calls } = transaction
-      const returned = calls.failure ? undefined : this.#perform(transaction, work, receipt, isKeyed)
+      const returned = calls.failure ? undefined : this.#perform(transaction, work, receipt, key)
       const outcome = returned && (await calls.outcomeOf(returned))
       const failure = outcome ? await this.#conclude(transaction, outcome, deadline, commit) : calls.failure!
       calls.isCommitted = failure === undefined
@@ -154,25 +191,24 @@ export class AppTransactions {
   /** The function keeps the asynchronous context of the app, with its request and its session. */
   async #perform(
     transaction: Transaction,
-    work: TransactionWork<unknown>,
+    work: Perform,
     receipt: ActorKey,
-    isKeyed: boolean,
+    key: CallKey | undefined,
   ): Promise<Outcome> {
     const { client, target } = this.#coordinator.init
     const sends: Send[] = []
     const scope = transaction.scope({
       outbox: { send: ({ key, init }, method, args) => void sends.push([{ key, init }, method, args]) },
     })
-    const withReceipt = async (): Promise<Returned> => {
-      const first = isKeyed && ((await client.call(target(receipt), 'open', [])) as Returned | undefined)
-      if (first) return first
-      const returned = { value: await work({ signal: scope.signal }) }
-      if (isKeyed || sends.length > 0)
-        await client.call(target(receipt), 'close', [sends, isKeyed ? returned : undefined])
-      return returned
-    }
+    const enter: Enter = (request) => running.run(scope, request)
+    const ask = (method: keyof Receipt, ...args: unknown[]) =>
+      enter(() => client.call(target(receipt), method, args))
     try {
-      return await running.run(scope, withReceipt)
+      const first = key && ((await ask('open')) as Kept | undefined)
+      if (first) return first.digest === key?.digest ? first : { error: keyReused() }
+      const value = await work(enter, scope.signal)
+      if (key || sends.length > 0) await ask('close', sends, key && { value, digest: key.digest })
+      return { value }
     } catch (error) {
       return { error }
     } finally {
@@ -213,30 +249,6 @@ export class AppTransactions {
     if (setback !== 'error') return { setback, obstacle }
     // The primary was to be created, and its lock is lost.
     if (error instanceof NotFoundError || error instanceof ActorDiedError) return CONFLICT
-    throw error
-  }
-}
-
-/** A helper that wants a transaction can be called in one. It then is like a method [no-half-call-commits]. */
-async function nested<Result>(
-  { transaction: calls, signal, chain }: CallScope,
-  work: TransactionWork<Result>,
-  key: string | undefined,
-): Promise<Result> {
-  if (!(calls instanceof TransactionCalls))
-    throw new BadInputError(
-      `${chain.at(-1)} used node.transaction, which could not include its own state. Put the calls into a method, and list that in options.transactions`,
-    )
-  if (key !== undefined)
-    throw new BadInputError(
-      'a transaction inside another one takes no idempotencyKey. Give it to the outer one',
-    )
-  const { changes } = calls
-  try {
-    return await work({ signal })
-  } catch (error) {
-    // In a method, it may also have changed `this.state`.
-    if (calls.changes > changes || calls.draft !== undefined) calls.uncatchable ??= { error }
     throw error
   }
 }

@@ -66,7 +66,6 @@ export class TransactionCalls implements InTransaction {
   isCommitted = false
   /** It waits for its first lock [obstacle-comes-first]. */
   holdsNothing = false
-  sends = 0
   draft: CallState | undefined
   readonly #init: TransactionCallsInit
   readonly #open = new Set<Named>()
@@ -91,11 +90,6 @@ export class TransactionCalls implements InTransaction {
   /** For how long its calls and queries have waited for locks and hosts, in milliseconds. */
   get waitedMs(): number {
     return this.#waitedMs
-  }
-
-  /** Grows with each call that changes something, and with each send. */
-  get changes(): number {
-    return this.participants.values().reduce((sum, { writes }) => sum + writes, this.sends)
   }
 
   /** Gives the code that begins now its time, on the monotonic clock. Returns what its scope needs for the transaction. */

@@ -4,6 +4,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import {
   BadInputError,
   CallTimeoutError,
+  KeyReusedError,
   MeshError,
   StateError,
   TransactionLimitError,
@@ -26,7 +27,7 @@ const IN_PIECES = 'Do the work in several transactions, for example in the steps
 
 export const tookTooLong = (): Error =>
   new TransactionLimitError(
-    `the transaction ran for more than ${ATTEMPT_MS} ms, so nothing was changed. Others wait for its actors: do slow work, such as a fetch, before it, or after it by a send. ${IN_PIECES} if there is much of it`,
+    `the transaction ran for more than ${ATTEMPT_MS} ms, so nothing was changed. Others wait for its actors: do slow work, such as a fetch, before it, or after it by a send. ${IN_PIECES} if there is much of it. A call through a reference of the node waits like that of anybody else, so it cannot end while the transaction has locked its actor: use tx.actor, or this.context.actor in a method`,
   )
 
 export const tooManyActors = (): Error =>
@@ -61,6 +62,22 @@ export const aborted = (): Error =>
 export const notAwaited = (actor: ActorKey, method: string): Error =>
   new StateError(
     `a transaction did not await its call of ${actor}.${method}, so nothing was changed. Await the call, or use ref.send`,
+  )
+
+export const lateCall = (): StateError =>
+  new StateError(
+    'this request comes from a transaction whose code has returned or failed, so it is not made. Await all work inside the transaction. Afterwards, take references from node.actor',
+  )
+
+export const bypassed = (target: string, cause: unknown): Error =>
+  new BadInputError(
+    `nothing was done through this transaction, but ${target} was called beside it, and such calls take effect by themselves. Take references from tx.actor in node.transaction(async (tx) => …), and from this.context.actor in a method`,
+    cause === undefined ? {} : { cause },
+  )
+
+export const keyReused = (): Error =>
+  new KeyReusedError(
+    'this idempotency key was used for a transaction with another name or other args. Repeat that transaction exactly, or take a new key',
   )
 
 export const cannotTakePart = (what: string, instead: string): Error =>

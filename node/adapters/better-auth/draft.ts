@@ -17,7 +17,7 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { currentScope } from '../../actors/call/scope.ts'
 import { outside } from '../../api/running-call.ts'
-import { BadInputError, MeshError, type MeshNode, TakenError } from '../../index.ts'
+import { BadInputError, MeshError, type MeshNode, TakenError, type Transaction } from '../../index.ts'
 import { AuthRecord, CONFLICT, conflict, type Expected, type Stored, type StoredReference } from './actors.ts'
 import {
   type Condition,
@@ -39,6 +39,9 @@ export const RECORDS_AT_ONCE = 64
 
 /** Each conflict means that another request has succeeded. The pauses between this many add up to about twelve seconds. */
 const MAX_ATTEMPTS = 50
+
+/** Where a commit takes its references from: a transaction, or the node if one call is all. */
+type Source = Pick<Transaction, 'actor'>
 
 interface Lock {
   readonly model: Model
@@ -258,29 +261,30 @@ export class AuthDraft {
   async commit(): Promise<boolean> {
     if (this.#writes.size === 0) return true
     const node = this.#node
-    const actor = ({ model, name }: Lock) => node.actor(model.type, name)
+    const actor = (from: Source, { model, name }: Lock) => from.actor(model.type, name)
     const writes = [...this.#writes.values()].sort((a, b) => a.rank - b.rank)
     const parents = [...this.#parents].filter(([key]) => !this.#writes.has(key)).map(([, lock]) => lock)
     const { now = [], later = [] } = Object.groupBy(writes, ({ rank }, n) =>
       rank === 0 || n < RECORDS_AT_ONCE ? 'now' : 'later',
     )
     const sweeps = sweepsOf(later)
-    const sweeper = node.actor(AuthRecord, `sweep-${randomUUID()}`)
-    const apply = async (): Promise<true> => {
-      await Promise.all(parents.map((lock) => actor(lock).check(lock.expected))) // [auth-no-orphans]
-      await Promise.all(now.map((write) => actor(write).replace(write.expected, write.next)))
+    const apply = async (tx: Source): Promise<true> => {
+      const sweeper = tx.actor(AuthRecord, `sweep-${randomUUID()}`)
+      await Promise.all(parents.map((lock) => actor(tx, lock).check(lock.expected))) // [auth-no-orphans]
+      await Promise.all(now.map((write) => actor(tx, write).replace(write.expected, write.next)))
       await Promise.all(this.#removed.map(({ model, records }) => this.#refuseOrphans(model, records)))
       await Promise.all(sweeps.map((sweep) => sweeper.send.sweep(...sweep)))
       return true
     }
     const isOneCall = writes.length + parents.length + this.#removed.length <= 1
-    if (!(await (isOneCall ? apply() : node.transaction(apply)).catch(falseIfBeaten))) return false
+    if (!(await (isOneCall ? apply(node) : node.transaction(apply)).catch(falseIfBeaten))) return false
     // The sends finish a large deletion if this process dies. These calls finish it before the answer.
     for (const chunk of chunksOf(later, RECORDS_AT_ONCE))
-      await Promise.all(chunk.map((write) => actor(write).discard(write.expected)))
+      await Promise.all(chunk.map((write) => actor(node, write).discard(write.expected)))
     return true
   }
 
+  /** Reads through the node, because the lock on the parent already keeps new children away [auth-no-orphans]. */
   async #refuseOrphans(model: Model, records: readonly Stored[]): Promise<void> {
     await Promise.all(
       (await this.#children(model, records)).map(async ({ child, condition }) => {

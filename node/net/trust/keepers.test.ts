@@ -65,7 +65,7 @@ const readsOfHosts = (node: MeshNode) => [
   () => findings(node).page({ states: true }),
   () => first(node.changes(Patient)),
   () => node.explainActor(Patient, 'ada'),
-  () => node.transaction(async () => ada(node).read()),
+  () => node.transaction((tx) => tx.actor(Patient, 'ada').read()),
   () => node.workflows(),
   () => node.consumers(),
   () => node.erase(),

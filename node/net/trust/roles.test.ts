@@ -269,7 +269,7 @@ test('[undefined-opens-nothing]: no option falls back to a wider default, also i
       () => node.restoreActors(Counter, { at: Date.now(), name: lacking }),
       () => node.index('Counter', 'any').count({ prefix: lacking }),
       () => node.call('Counter', 'c', 'increment', [], { keyOwner: lacking }),
-      () => node.transaction(async () => {}, { keyOwner: lacking }),
+      () => node.transaction((tx) => tx.kv.get('key'), { keyOwner: lacking }),
       () => start({ allow: lacking }),
       () => start({ deny: lacking }),
     ])

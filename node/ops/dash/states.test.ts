@@ -74,7 +74,7 @@ describe.skipIf(CHROMIUM === undefined)('the table of states', () => {
     host = await start('berlin', { actors: { Card, Scan } })
     await host.actor(Card, 'a').set({ rank: 2, tags: ['secret'] })
     await host.actor(Card, HOSTILE).set({ rank: 1, [HOSTILE]: HOSTILE })
-    await host.transaction(() => host.kv.put('key', 1), { idempotencyKey: 'once' })
+    await host.transaction((tx) => tx.kv.put('key', 1), { idempotencyKey: 'once', name: 'put', args: [] })
     browser = await chromium.launch({ executablePath: CHROMIUM!, args: ['--no-sandbox'], ...PATIENCE })
     page = await browser.newPage()
     page.setDefaultTimeout(PATIENCE.timeout)

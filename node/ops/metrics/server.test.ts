@@ -125,15 +125,17 @@ test('transactions are counted by outcome, with their retries and their waits fo
   const [a, b] = [node.actor(Counter, 'a'), node.actor(Counter, 'b')]
   await Promise.all([a.increment(), b.increment()])
   const [hasA, hasB] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-  const cross = (first: typeof a, own: typeof hasA, other: typeof hasA, second: typeof a) =>
-    node.transaction(async () => {
-      await first.increment()
+  const cross = (first: string, own: typeof hasA, other: typeof hasA, second: string) =>
+    node.transaction(async (tx) => {
+      await tx.actor(Counter, first).increment()
       own.resolve()
       await other.promise
-      await second.increment()
+      await tx.actor(Counter, second).increment()
     })
-  await Promise.all([cross(a, hasA, hasB, b), cross(b, hasB, hasA, a)])
-  await expect(node.transaction(() => a.fail())).rejects.toMatchObject({ code: 'NOPE' })
+  await Promise.all([cross('a', hasA, hasB, 'b'), cross('b', hasB, hasA, 'a')])
+  await expect(node.transaction((tx) => tx.actor(Counter, 'a').fail())).rejects.toMatchObject({
+    code: 'NOPE',
+  })
   await a.both('b')
 
   const samples = readExposition(await (await fetch(`${url}/metrics`)).text())

@@ -26,8 +26,8 @@ export const transactions: Workload = {
   perform: (node, { type, name, method, args }, options) => {
     if (method !== FUNCTION) return node.call(type, name, method, args, options)
     return node.transaction(
-      () => runSteps(args[0] as ListPlan, (list, action, items) => node.call(type, list, action, items)),
-      options,
+      (tx) => runSteps(args[0] as ListPlan, (list, action, items) => tx.call(type, list, action, items)),
+      { idempotencyKey: undefined, ...options, name: FUNCTION, args },
     )
   },
   final: (history) => {

@@ -211,7 +211,7 @@ export class FakeNode implements MeshNode {
   }
   changes = this.index
   states = this.index
-  transaction: MeshNode['transaction'] = async (work) => work({ signal: new AbortController().signal })
+  transaction = (): never => notFaked()
   hasActor = async (): Promise<boolean> => true
   reports = (): ReturnType<MeshNode['reports']> => []
   metrics = async (): Promise<readonly PeerMetrics[]> => this.currentMetrics

@@ -1,0 +1,150 @@
+// Who is in a transaction, when a batcher runs the work of one request in the asynchronous context of another.
+
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { Actor, type ActorRef, type Transaction } from '../../node/index.ts'
+import { createTestMesh } from './index.ts'
+
+class Purse extends Actor {
+  static readonly options = { readOnly: ['coins', 'heir'] } as const
+  override state = { coins: 10 }
+  add(coins: number): number {
+    this.state.coins += coins
+    return this.state.coins
+  }
+  coins(): number {
+    return this.state.coins
+  }
+  heir(): { readonly of: ActorRef<Purse> } {
+    return { of: this.context.actor(Purse, 'heir') }
+  }
+}
+
+/** Runs all work in the asynchronous context of the code that calls `flush`. */
+class Batcher {
+  readonly #jobs: (() => Promise<void>)[] = []
+  #added = Promise.withResolvers<void>()
+  add<T>(work: () => Promise<T>): Promise<T> {
+    this.#added.resolve()
+    return new Promise((resolve, reject) =>
+      this.#jobs.push(() => (async () => work())().then(resolve, reject)),
+    )
+  }
+  /** Waits for at least one job. */
+  async flush(): Promise<void> {
+    await this.#added.promise
+    this.#added = Promise.withResolvers()
+    await Promise.all(this.#jobs.splice(0).map((job) => job()))
+  }
+}
+
+async function stage(peers: number) {
+  const mesh = await createTestMesh({ peers, actors: { Purse }, log: () => {} })
+  onTestFinished(() => mesh.close())
+  const purse = (name: string) => mesh.actor(Purse, name)
+  const coins = (...names: string[]) => Promise.all(names.map((name) => purse(name).coins()))
+  return { mesh, node: mesh.node, purse, coins, batcher: new Batcher() }
+}
+
+function end(outcome: string): void {
+  if (outcome === 'fails') throw new Error('declined')
+}
+const outcomeOf = (work: Promise<unknown>): Promise<string> =>
+  work.then(
+    () => 'commits',
+    (error) => (error.message.includes('declined') ? 'fails' : error.message),
+  )
+
+describe.each([
+  [1, 'fails'],
+  [3, 'fails'],
+  [3, 'commits'],
+])('with %i peers, a transaction that %s', (peers, outcome) => {
+  const own = outcome === 'fails' ? 10 : 11
+
+  test('[only-tx-joins]: leaves the work of strangers alone that runs in the context of its function', async () => {
+    const { mesh, node, purse, coins, batcher } = await stage(peers)
+    const strangers = Promise.all([
+      batcher.add(() => purse('called').add(5)),
+      batcher.add(() => purse('sent').send.add(5)),
+      batcher.add(() => node.kv.put('key', 5)),
+      batcher.add(() => node.createActor(Purse, 'created')),
+      batcher.add(() => node.transaction((tx) => tx.actor(Purse, 'other').add(5))),
+    ])
+    const ended = node.transaction(async (tx) => {
+      await tx.actor(Purse, 'own').add(1)
+      await batcher.flush()
+      end(outcome)
+    })
+    expect(await outcomeOf(ended)).toBe(outcome)
+    await strangers
+    await mesh.advance('1s')
+    expect(await coins('own', 'called', 'sent', 'other')).toEqual([own, 15, 15, 15])
+    expect([(await node.kv.get('key'))?.value, await node.hasActor(Purse, 'created')]).toEqual([5, true])
+  })
+
+  test('[only-tx-joins]: has all that goes through tx, also in the context of another transaction', async () => {
+    const { mesh, node, coins, batcher } = await stage(peers)
+    const ended = node.transaction(async (tx) => {
+      const heir = await tx.actor(Purse, 'called').heir()
+      await batcher.add(async () => {
+        await tx.actor(Purse, 'called').with({ timeoutMs: 4000 }).add(1)
+        await tx.actor(Purse, 'sent').send.add(1)
+        await heir.of.add(1)
+        await tx.kv.put('key', 1)
+      })
+      end(outcome)
+    })
+    const other = node.transaction(async (tx) => {
+      await tx.actor(Purse, 'other').add(1)
+      await batcher.flush()
+    })
+    expect(await Promise.all([ended, other].map(outcomeOf))).toEqual([outcome, 'commits'])
+    await mesh.advance('1s')
+    expect(await coins('called', 'sent', 'heir', 'other')).toEqual([own, own, own, 11])
+    expect((await node.kv.get('key'))?.value).toBe(outcome === 'fails' ? undefined : 1)
+  })
+
+  test('has a tx that is refused afterwards, while the context that it has left behind is harmless', async () => {
+    const { node, purse, coins, batcher } = await stage(peers)
+    let kept!: Transaction
+    const ended = node.transaction(async (tx) => {
+      kept = tx
+      void batcher.flush()
+      await tx.actor(Purse, 'own').add(1)
+      end(outcome)
+    })
+    expect(await outcomeOf(ended)).toBe(outcome)
+    const late = [
+      kept.actor(Purse, 'own').add(1),
+      kept.actor(Purse, 'own').send.add(1),
+      kept.kv.put('key', 1),
+    ]
+    for (const each of await Promise.all(late.map(outcomeOf))) expect(each).toMatch('has returned or failed')
+    expect(await batcher.add(() => purse('stranger').add(5))).toBe(15)
+    expect(await coins('own')).toEqual([own])
+  })
+
+  test('[bypassed-is-loud]: says so if its function has called actors, and none through tx', async () => {
+    const { node, purse } = await stage(peers)
+    const forgetful = async (): Promise<void> => {
+      await purse('ada').add(1)
+      end(outcome)
+    }
+    // @ts-expect-error: the function takes no tx
+    await expect(node.transaction(forgetful)).rejects.toThrow(/Purse\/ada was called beside it.*tx\.actor/)
+    expect(await outcomeOf(node.transaction((_) => end(outcome)))).toBe(outcome)
+  })
+})
+
+test('a function that waits for its own lock through a reference of the node is told so', async () => {
+  const { mesh, node, purse } = await stage(1)
+  const ended = outcomeOf(
+    node.transaction(async (tx) => {
+      await tx.actor(Purse, 'ada').add(1)
+      await purse('ada').add(5)
+    }),
+  )
+  for (let ms = 0; ms < 6000; ms += 100) await mesh.advance(100)
+  expect(await ended).toMatch('use tx.actor')
+  expect(await purse('ada').coins()).toBe(15)
+})
