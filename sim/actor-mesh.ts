@@ -7,7 +7,7 @@ import type { JournalEntry, RegistryState, ShardEntry } from '../mesh/registry/t
 import type { MeshSettings } from '../mesh/settings.ts'
 import type { ArchiveInit } from '../node/actors/archive/archiver.ts'
 import type { Frame } from '../node/actors/messages/frames.ts'
-import { Runtime } from '../node/actors/runtime.ts'
+import { Runtime, type RuntimeInit } from '../node/actors/runtime.ts'
 import {
   BLOCKS,
   DUE,
@@ -18,7 +18,7 @@ import {
   SUMMARY,
   TRACES,
 } from '../node/actors/storage/inventory/journal-requests.ts'
-import { DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE } from '../node/actors/type/reserved.ts'
+import { CONSUMERS_TYPE, DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE } from '../node/actors/type/reserved.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import { type MeshHandle, type RequestType, requestType } from '../node/driver/mesh-handle.ts'
 import type { AlarmFailed, SendFailed } from '../node/ports/runtime-events.ts'
@@ -42,6 +42,8 @@ export interface ActorMeshOptions {
   readonly idleMs?: number
   /** Replaces the classes under the names of the ledgers, for all peers or for each of them. Called at each start of a peer. */
   readonly types?: ActorClasses | ((id: PeerId) => ActorClasses)
+  /** Called at each start of a peer. */
+  readonly consumers?: (id: PeerId) => RuntimeInit['consumers']
   /** How far the wall clock of a peer is ahead at its start, in milliseconds. */
   readonly aheadMs?: (id: PeerId) => number
   readonly archive?: ArchiveInit
@@ -87,7 +89,7 @@ export class ActorMesh {
       (self) =>
         new SimMesh({
           seed: options.seed ?? 1,
-          types: [KV_TYPE, LIMITS_TYPE, DEAD_LETTERS_TYPE, 'Ledger', 'WideLedger'],
+          types: [KV_TYPE, LIMITS_TYPE, DEAD_LETTERS_TYPE, CONSUMERS_TYPE, 'Ledger', 'WideLedger'],
           ...(options.settings ? { settings: options.settings } : {}),
           ...(options.aheadMs && { aheadMs: options.aheadMs }),
           describe: (id) => ({
@@ -230,6 +232,7 @@ export class ActorMesh {
       store: peer.store,
       clock: peer.clock,
       types,
+      consumers: this.#options.consumers?.(peer.id),
       startThread: threads.start,
       limits: { idleMs: this.#options.idleMs ?? 0 },
       archive: this.#options.archive,

@@ -2,9 +2,9 @@
 
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
-import { expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Way } from './test-support/deadly-actors.ts'
-import { createTestnet, type Testnet } from './testnet.ts'
+import { createTestnet, type Testnet, type TestnetOptions } from './testnet.ts'
 
 const actors = new URL('./test-support/deadly-actors.ts', import.meta.url).href
 const BUSY_MS = 4000
@@ -20,6 +20,9 @@ async function start(): Promise<Testnet> {
 
 const answering = async (net: Testnet): Promise<number> =>
   (await net.views()).filter(({ seen }) => seen !== undefined).length
+
+const logged = (net: Testnet, text: string): Promise<void> =>
+  expect.poll(() => net.peers.map((peer) => peer.logTail()).join(), { timeout: 30_000 }).toContain(text)
 
 test.each<[name: string, method: string, way: Way]>([
   ['x', 'later', 'exit'],
@@ -41,8 +44,7 @@ test.each([
 ])('[culprit-ends-one-host]: work without a caller, after Deadly/%s.%s', async (name, method) => {
   const net = await start()
   net.call(CALLER, 'Deadly', name, method, ['exit']).catch(() => {})
-  const logs = () => net.peers.map((peer) => peer.logTail()).join()
-  await expect.poll(logs, { timeout: 30_000 }).toContain('is quarantined')
+  await logged(net, 'is quarantined')
   expect(await net.call(CALLER, 'Deadly', 'x', 'add')).toBe(2)
   expect(await answering(net)).toBe(3)
 })
@@ -70,4 +72,53 @@ test('[survivor-withdraws]: a slow call is not blamed for a later loss of its ho
   expect(await net.call(CALLER, 'Deadly', 'x', 'add')).toBe(3)
   await net.kill(await net.hostOf('Deadly', 'x'))
   expect(await slow()).toBe(4)
+})
+
+describe('[culprit-ends-one-host]: code that is no method', () => {
+  const startApp = (options: TestnetOptions = {}): Promise<Testnet> =>
+    createTestnet(3, {
+      actors: new URL('./test-support/deadly-app.ts', import.meta.url).href,
+      peer: () => ({ settings: { busyTimeoutMs: BUSY_MS } }),
+      teardown: onTestFinished,
+      ...options,
+    })
+
+  async function expectTwoToServe(net: Testnet): Promise<void> {
+    const survivors = (await net.views()).filter(({ seen }) => seen !== undefined)
+    expect(survivors).toHaveLength(2)
+    expect(await net.call(survivors[0]!.number, 'Note', 'other', 'write', ['milk'])).toBe('milk')
+  }
+
+  test.each(['exit', 'loop'])('a consumer with %s', async (way) => {
+    const net = await startApp()
+    net.call(0, 'Note', 'x', 'write', [`handle ${way}`]).catch(() => {})
+    await logged(net, 'a consumer waits: it is quarantined')
+    await expectTwoToServe(net)
+  })
+
+  test('a job, whose next run has another argument', async () => {
+    const net = await startApp()
+    net.call(0, 'Note', 'clock', 'write', ['job exit']).catch(() => {})
+    const refusals = () =>
+      net.peers.flatMap((peer) => peer.logTail().match(/a call is quarantined/g) ?? []).length
+    await expect.poll(refusals, { timeout: 30_000 }).toBeGreaterThan(1)
+    await expectTwoToServe(net)
+  })
+
+  test.each([
+    ['user', 'user exit', 'milk'],
+    ['schema', 'ada', 'schema backtrack'],
+  ])("a gateway's %s, with a request that is repeated at each peer", async (_, authorization, text) => {
+    const net = await startApp({ http: {} })
+    const post = (number: number, authorization: string, text: string) =>
+      fetch(`http://127.0.0.1:${net.peer(number).httpPort}/mesh/Note/x/write`, {
+        method: 'POST',
+        headers: { authorization, 'content-type': 'application/json' },
+        body: JSON.stringify([text]),
+      }).then(({ status }) => status)
+    post(0, authorization, text).catch(() => {})
+    await net.noticed(0)
+    expect([await post(1, authorization, text), await post(2, authorization, text)]).toEqual([500, 500])
+    expect(await post(1, 'bob', 'bread')).toBe(200)
+  })
 })

@@ -206,6 +206,7 @@ export class Runtime {
     const limits = { ...defaultLimits, ...init.limits }
     const pause = init.pause ?? (() => sleep(clock, 0))
     this.#harness = init.harness
+    this.culprits = new Culprits(mesh, clock)
     const limiter = limiterOn(
       clock,
       (host) => isOver(mesh.registry, host),
@@ -221,7 +222,7 @@ export class Runtime {
         Receipt,
         jobLogOn(clock, (host) => isOver(mesh.registry, host)),
         limiter,
-        leasesOn(mesh, clock),
+        leasesOn(mesh, clock, this.culprits),
         deadLetterStoreOn({ mesh, clock }),
       ],
       init.harness,
@@ -314,7 +315,12 @@ export class Runtime {
       logger,
       events,
       heapUsed,
-      shapes: new Shapes(this.#makeRef, (...made) => this.#hosting.initialState(...made)),
+      shapes: new Shapes({
+        makeRef: this.#makeRef,
+        construct: (...made) => this.#hosting.initialState(...made),
+        isQuarantined: (actor) => this.#hosting.host.isQuarantined(actor),
+        strayed: (actor, err) => logger.warn({ actor, err }, 'nobody caught an error of this actor'),
+      }),
       types: this.#types,
       client: this.#client,
       hosting: () => this.#hosting,
@@ -344,7 +350,6 @@ export class Runtime {
       purgeRows: () => this.queries.replicas.purge(),
       flushArchive: (timeoutMs) => this.archiver.flushPatiently(timeoutMs),
     })
-    this.culprits = new Culprits(mesh, clock)
     this.services = init.services
     this.jobs = new DeclaredJobs(parts, init.jobs ?? {}, init.harness?.holdAlarm)
     this.consumers = new DeclaredConsumers(

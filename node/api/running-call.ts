@@ -36,10 +36,11 @@ export type Strayed = (error: unknown) => void
 
 /** The work that has started the running code. */
 export interface Origin {
+  /** Work that belongs to no actor has a reserved type here. */
   readonly actor: ActorKey
   /** Empty for the actor's start and its hooks. */
   readonly method: string
-  /** Encoded: those of a call, or the ID of a workflow. Undefined for a start, and for the updates of steps. */
+  /** Encoded: those of a call, or the ID of a workflow. Undefined for a start, a job, and the updates of steps. */
   readonly args?: Uint8Array | undefined
 }
 
@@ -64,9 +65,11 @@ export interface RunningCall extends Attribution {
   alarms(): readonly ScheduledCall[]
 }
 
-/** Code of an actor that runs outside of any call: its constructor, or `loadState`. */
-interface Beside extends Attribution {
+/** Code of the app that runs outside of any call, such as a constructor or a consumer (actors/call/app-code.ts). */
+export interface Beside extends Attribution {
   readonly open: false
+  /** True until that code has returned. */
+  isRunning?: boolean
 }
 
 /** The actor whose code is running, also in callbacks that a method left behind. */
@@ -110,7 +113,7 @@ class Entry extends AsyncResource {}
 const begin = (): AsyncResource => new Entry('ActorCall')
 
 /** Whether {@link runAs} has called the running code itself. False in the callbacks and promises that inherit its context. */
-export const isCalledDirectly = (): boolean => executionAsyncResource() instanceof Entry
+const isCalledDirectly = (): boolean => executionAsyncResource() instanceof Entry
 
 /**
  * Whether the running code may have inherited its context from something that many use, such as a socket. A promise
@@ -132,6 +135,9 @@ export const mayBeSharedCallback = (): boolean => !isCalledDirectly() && isShara
  */
 export const runAs = <T>(call: RunningCall | Beside | undefined, work: () => T): T =>
   nobody.runInAsyncScope(begin).runInAsyncScope(() => running.run(call, work))
+
+/** Like {@link runAs}, but `work` keeps the AsyncLocalStorage values of the app. */
+export const runWithin: typeof runAs = (call, work) => begin().runInAsyncScope(() => running.run(call, work))
 
 /** Runs code of the mesh that must not count as part of the call that happened to start it. */
 export const outside = <T>(work: () => T): T => runAs(undefined, work)

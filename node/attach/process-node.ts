@@ -10,6 +10,7 @@ import { checkUser, decodeUser } from '../../checkpoint/records/codec.ts'
 import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
 import { parseActorKey } from '../../mesh/ids.ts'
 import { shardNumberOf } from '../../mesh/registry/shard-table.ts'
+import { CULPRITS, type Culprits } from '../actors/activation/culprits.ts'
 import { checkedAddress } from '../actors/archive/archive-reader.ts'
 import { noteBypass } from '../actors/call/bypass.ts'
 import { about } from '../actors/call/call-errors.ts'
@@ -497,6 +498,10 @@ class ProcessNode {
   /** Undefined in an attached process. */
   get [MESH](): MeshHandle | undefined {
     return this.#shown.peer?.[MESH]
+  }
+  /** Likewise. */
+  get [CULPRITS](): Culprits | undefined {
+    return this.#shown.peer?.[CULPRITS]
   }
 
   readonly [ROUTE]: StreamRoute = {

@@ -2,6 +2,7 @@
 
 import { type MigrationStatus, migrationsIn } from '../../mesh/registry/migrations.ts'
 import type { Report } from '../../mesh/registry/types.ts'
+import { CULPRITS, type Culprits } from '../actors/activation/culprits.ts'
 import { deleteType } from '../actors/admin/lifecycle.ts'
 import { resumeMesh } from '../actors/task-queue/pause.ts'
 import { refuseReserved } from '../actors/type/reserved.ts'
@@ -69,6 +70,9 @@ export abstract class BaseNode {
 
   get [MESH](): MeshHandle {
     return this.#parts.driver
+  }
+  get [CULPRITS](): Culprits {
+    return this.#parts.runtime.culprits
   }
   get peerId(): string {
     return this.#parts.driver.self

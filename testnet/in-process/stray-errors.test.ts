@@ -122,8 +122,8 @@ const urlOf = (path: string): string => JSON.stringify(new URL(path, import.meta
 
 /** Returns the exit code and the output of a program. Its `actor(work)` runs code as an actor's. */
 function run(program: string, watchers: number): Promise<readonly unknown[]> {
-  const text = `const { besideCalls } = await import(${urlOf('../../node/actors/call/scope.ts')})
-    const actor = (work) => void besideCalls(work, { strayed: (error) => console.log('reported', error.message) })
+  const text = `const { runAppCode } = await import(${urlOf('../../node/actors/call/app-code.ts')})
+    const actor = (work) => void runAppCode({ strayed: (error) => console.log('reported', error.message) }, work)
     const reject = (text) => void Promise.reject(new Error(text))
     const later = (text) => setTimeout(() => { throw new Error(text) })
     const hear = (error) => console.log('heard', error.message)

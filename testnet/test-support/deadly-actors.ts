@@ -8,7 +8,7 @@ function block(ms: number): void {
   for (const until = performance.now() + ms; performance.now() < until; );
 }
 
-const WAYS = {
+export const WAYS = {
   exit: () => process.exit(7),
   loop: () => block(Number.POSITIVE_INFINITY),
   backtrack: () => /^(a+)+$/.test(`${'a'.repeat(60)}b`),

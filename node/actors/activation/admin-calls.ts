@@ -21,6 +21,7 @@ import { rememberedAnswer } from './answered-calls.ts'
 import { afterFailure, forgiven } from './health.ts'
 import { checkRestore } from './index-checks.ts'
 import type { Job, Jobs } from './jobs.ts'
+import { quarantinedError, workOf } from './poison-checks.ts'
 import type { HostServices } from './services.ts'
 import {
   EXISTS,
@@ -88,7 +89,17 @@ async function record(job: Job, parts: Parts, signal: AbortSignal): Promise<void
   commit(job, living!, [['health', isKill ? afterFailure(killed, actor, info, '') : forgiven(health)]])
 }
 
+/** A restore runs `migrate`, the constructor and index functions on the state that it brings, so it can be poison. */
 async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<void> {
+  const [{ poisonChecks }, { entry }, { frame }] = [parts.services, parts.log, job]
+  if (!frame.lost && poisonChecks.lostWith(entry, () => workOf(frame)) === 0)
+    return restoreNow(job, parts, signal)
+  const endPoisonCheck = await poisonChecks.begin(entry, workOf(frame))
+  if (endPoisonCheck === undefined) throw quarantinedError(entry, workOf(frame))
+  await restoreNow(job, parts, signal).finally(() => endPoisonCheck())
+}
+
+async function restoreNow(job: Job, parts: Parts, signal: AbortSignal): Promise<void> {
   const { log, services } = parts
   const { entry } = log
   if (services.mesh.quota.isFull) throw services.mesh.quota.error()
@@ -103,11 +114,8 @@ async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<voi
   // First, so that no older class becomes the owner of this state [owner-can-read-state].
   await services.reports.announce(entry, stored.version, signal)
   const isWanted = (): boolean => !signal.aborted && job.isQueued && services.clock.now() < job.deadline
-  const endClaim = await checkRestore({ ...parts, entry }, log.living, stored.state, {
-    isWanted,
-    isPatient: false,
-    partners: replacement.partners,
-  })
+  const claimant = { isWanted, isPatient: false, partners: replacement.partners }
+  const endClaim = await checkRestore({ ...parts, entry }, log.living, stored.state, claimant, job.frame)
   try {
     endTrial(replacement)
     if (log.living === undefined) {

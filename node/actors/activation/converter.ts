@@ -19,7 +19,7 @@ import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../mesh/capabilities.ts'
 import { downgradeTarget } from '../../../mesh/registry/migrations.ts'
 import { MOST_LOST } from '../../../mesh/registry/poison-checks.ts'
-import { besideCalls } from '../call/scope.ts'
+import { runAppCode, startOf } from '../call/app-code.ts'
 import {
   completed,
   inCurrentVersion,
@@ -134,7 +134,7 @@ export class Converter {
         return conversion
       }
       const next = await shapes
-        .preview(info, entry.key, log)
+        .previewFor(info, startOf(entry.key), log)
         .catch((error: unknown) => this.#unfit(error))
         .finally(() => endPoisonCheck?.())
       if ('why' in next) return next
@@ -192,10 +192,8 @@ export class Converter {
 
   #asStart<Result>(work: () => Result): Result {
     const { entry } = this.#log
-    return besideCalls(work, {
-      strayed: (error) => this.#services.strayed(entry, error),
-      origin: { actor: entry.key, method: START.method },
-    })
+    const strayed = (error: unknown) => this.#services.strayed(entry, error)
+    return runAppCode({ strayed, origin: startOf(entry.key) }, work)
   }
 
   #fit(conversion: Conversion): Conversion {

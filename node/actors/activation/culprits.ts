@@ -1,25 +1,48 @@
-// A host that is about to be ended by an actor's code tells the others which work that is (ADR 0060). Otherwise they need
+// A host that is about to be ended by the app's code tells the others which work that is (../call/app-code.ts). Otherwise they need
 // three lost hosts to find it (poison-checks.ts), which is more than a small mesh can spare.
 //
-// - [culprit-ends-one-host] Work that its host has named is quarantined at the next owner, before it has run there.
-// - [only-open-work-is-named] A timer or a connection keeps the context of the work that made it for ever. What it does
-//   after the end of that work is not held against it.
+// - [culprit-ends-one-host] Work that its host has named is quarantined at the next host, before it has run there.
+// - [culprit-awaits-replicas] Work that is known to end hosts runs again only while the registry has all its replicas.
 // - [survivor-withdraws] A host whose event loop turns again takes its report back.
 //
 // This is a hint: if it gets lost, the count of lost hosts still applies.
 
 import { flag, object, optional } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
 import type { Work } from '../../../mesh/registry/types.ts'
-import { isCalledDirectly, outside, running } from '../../api/running-call.ts'
+import { type Origin, outside } from '../../api/running-call.ts'
 import { type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
-import { live } from '../../driver/presence.ts'
+import { absentRegistryReplicas, live } from '../../driver/presence.ts'
 import { name, singleActor } from '../../driver/registry-shapes.ts'
 import type { Clock } from '../../ports/ports.ts'
+import { runningOrigin } from '../call/app-code.ts'
 import { digestOf } from '../call/unanswered.ts'
 
 const MOST_CULPRITS = 1000
 const ASK_MS = 1000
+/** Shorter than the default time limit of a call, which may wait for an innocent start [quarantine-is-a-pause]. */
+const QUARANTINE_FIRST_MS = 20_000
+/** The pause triples with each further lost host, up to this. */
+export const QUARANTINE_MAX_MS = 24 * 3600_000
+
+export const WHY_QUARANTINED =
+  'it has ended its peer, or was running at crash after crash. Unless those had another cause, look for an endless loop, process.exit, a full heap or a crash of native code in it'
+
+/** The key under which a node has its {@link Culprits}, if it is a peer. */
+export const CULPRITS = Symbol.for('actor-mesh.culprits')
+
+/** Whether work that is blamed for `lost` hosts still has to wait, `passedMs` after the last loss. */
+export function isHeldBack(mesh: MeshHandle, lost: number, passedMs: number): boolean {
+  if (lost < MOST_LOST) return false
+  if (lost >= RELAPSED_LOST && absentRegistryReplicas(mesh).length > 0) return true // [culprit-awaits-replicas]
+  return passedMs < Math.min(QUARANTINE_MAX_MS, QUARANTINE_FIRST_MS * 3 ** (lost - MOST_LOST))
+}
+
+export const workIn = ({ method, args }: Omit<Origin, 'actor'>): Work => ({
+  method,
+  args: args === undefined ? '' : digestOf(args),
+})
 
 interface Report extends Work {
   readonly actor: ActorKey
@@ -50,18 +73,15 @@ export class Culprits {
     })
   }
 
-  /** Names the work whose code is running. False if that is no code of this peer's actors. Needs no event loop. */
+  /** Names the work whose code is running. False if the mesh has not started that code. Needs no event loop. */
   readonly reportRunning = (): boolean => {
-    const call = running.getStore()
-    const origin = call?.open || isCalledDirectly() ? call?.origin : undefined // [only-open-work-is-named]
-    const shard = origin && this.#mesh.registry?.shards.of(origin.actor)
-    if (origin === undefined || shard?.owner !== this.#mesh.boot) return false
-    const { actor, method } = origin
-    const args = origin.args === undefined ? '' : digestOf(origin.args)
+    const origin = runningOrigin()
+    if (origin === undefined) return false
+    const report = { actor: origin.actor, ...workIn(origin) }
     outside(() => {
-      this.#tell({ actor, method, args })
+      this.#tell(report)
       this.#mesh.flush()
-      this.#clock.setTimer(0, () => this.#tell({ actor, method, args, isWithdrawn: true })) // [survivor-withdraws]
+      this.#clock.setTimer(0, () => this.#tell({ ...report, isWithdrawn: true })) // [survivor-withdraws]
     })
     return true
   }
@@ -69,6 +89,17 @@ export class Culprits {
   /** The wall-clock time at which a host has named that work; nearly always undefined. */
   reportedAt(actor: ActorKey, work: () => Work): number | undefined {
     return this.#reported.find((report) => report.actor === actor && covers(report, work()))?.at
+  }
+
+  /** The digest of the arguments with which a host has last named that method. */
+  reportedArgs(actor: ActorKey, method: string): string | undefined {
+    return this.#reported.findLast((report) => report.actor === actor && report.method === method)?.args
+  }
+
+  /** For work that the mesh does not repeat by itself. Only the report remembers it, so its pause does not grow. */
+  holdsBack(origin: Origin): boolean {
+    const at = this.reportedAt(origin.actor, () => workIn(origin))
+    return at !== undefined && isHeldBack(this.#mesh, RELAPSED_LOST, this.#clock.wall() - at)
   }
 
   /** The registry has the report. A host that kept it would hold it against that work long after its repair. */

@@ -64,6 +64,7 @@ import type { Job } from './jobs.ts'
 import { keepEntries } from './kept-entries.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once } from './output-gate.ts'
+import { blamedFor, isJob } from './poison-checks.ts'
 import { encodeWithin, endOf, endTrial, replacementIn, replacing, withAlarms } from './system-calls.ts'
 
 /** Replaces the result of a send, which nobody gets. A target may have many senders, and remembers a call of each. */
@@ -335,7 +336,7 @@ export class Execution {
     try {
       return checkChange(this.#init, {
         by: 'call',
-        work: job.frame,
+        work: blamedFor(job.frame),
         patches,
         taskQueue,
         isWanted,
@@ -551,7 +552,7 @@ export class Execution {
     job.runsSince = since
     const run = (): Outcome | Promise<Outcome> => {
       mark()
-      const ran = executor.run({ kind, method, args, base, scope })
+      const ran = executor.run({ kind, method, args, isJob: isJob(job.frame), base, scope })
       const returned = job.frame.dropsResult ? withoutResult(ran) : ran
       mark(actor, method)
       job.costMs = services.clock.now() - since

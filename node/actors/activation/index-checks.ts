@@ -9,7 +9,6 @@ import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'
 import type { Origin } from '../../api/running-call.ts'
-import { besideCalls } from '../call/scope.ts'
 import { Footprint } from '../execute/footprint.ts'
 import { encodeEntries, entriesIn, stateAfter } from '../execute/index-entries.ts'
 import type { Entries, IndexInfo } from '../type/indexes.ts'
@@ -58,11 +57,12 @@ export function checkRestore(
   log: ActorLog | undefined,
   restored: object,
   claimant: Claimant,
+  work: ProposedChange['work'],
 ): Claiming {
   const { info } = parts
   if (info.indexes.length === 0) return undefined
   const before = log?.version === info.version ? log.state : 'unreadable'
-  return check(parts, log && !log.absence ? before : undefined, restored, claimant, { work: undefined })
+  return check(parts, log && !log.absence ? before : undefined, restored, claimant, { work })
 }
 
 function check(
@@ -92,7 +92,7 @@ export const addedIn = (keys: readonly IndexKeys[]): readonly AddedKeys[] =>
 const areEqual = (a: Entries, b: Entries): boolean => Buffer.compare(encodeEntries(a), encodeEntries(b)) === 0
 
 interface Comparison {
-  readonly work: ProposedChange['work'] | undefined
+  readonly work: ProposedChange['work']
   readonly mayStayUnfit?: boolean
   /** Otherwise, indexes that are not unique may be left out. */
   readonly needsAll?: boolean
@@ -102,15 +102,16 @@ interface Comparison {
 
 /** An undefined state: the actor does not exist. Throws BadInputError. */
 export function keysOf(
-  { info, entry }: Parts,
+  { info, entry, services }: Parts,
   before: object | 'unreadable' | undefined,
   after: object | undefined,
   { work, mayStayUnfit, needsAll, kept }: Comparison,
 ): readonly IndexKeys[] {
   const name = nameOfActor(entry.key)
-  const origin = work && { actor: entry.key, method: work.method, args: work.args }
+  const origin = { actor: entry.key, method: work.method, args: work.args }
+  const strayed = (error: unknown) => services.strayed(entry, error)
   const entriesOf = (index: IndexInfo, state: object | undefined, reads?: Footprint): Entries | Error =>
-    state ? besideCalls(() => entriesIn(index, state, name, reads), { origin }) : new Map()
+    state ? entriesIn(index, state, name, { origin, strayed }, reads) : new Map()
   const make = (index: IndexInfo) => {
     const reads = kept && new Footprint()
     const has = entriesOf(index, after, reads)

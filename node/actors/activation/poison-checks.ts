@@ -6,23 +6,22 @@
 //
 // - [suspects-spread-out] Blamed work waits for the blamed work before it, but only for a short time, which differs from one
 //   to the next and grows with each crash. So short work runs alone, and long work side by side.
-// - [culprit-awaits-replicas] Work that is known to end hosts runs again only while the registry has all its replicas.
 
 import { hash } from 'node:crypto'
-import { type BootId, typeOfActor } from '../../../mesh/ids.ts'
+import { actorOfCaller, type BootId, typeOfActor } from '../../../mesh/ids.ts'
 import { isProven, isSame, MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
 import type { ActorWork, PoisonCheck, Work } from '../../../mesh/registry/types.ts'
 import { QuarantinedError } from '../../api/errors.ts'
+import type { Origin } from '../../api/running-call.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
-import { absentRegistryReplicas } from '../../driver/presence.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Backoff, Debounce, sleep, within } from '../../ports/timing.ts'
 import { Batches } from '../../scheduling/command-batches.ts'
-import { digestOf } from '../call/unanswered.ts'
 import type { CallFrame } from '../messages/frames.ts'
+import { JOBS } from '../task-queue/failed-work.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
-import type { Culprits } from './culprits.ts'
+import { type Culprits, isHeldBack, QUARANTINE_MAX_MS, WHY_QUARANTINED, workIn } from './culprits.ts'
 
 /** Work that was expected, and has not begun, is deregistered after this time. Running work stays, however long it takes. */
 const EXPECTED_MS = 10_000
@@ -34,10 +33,6 @@ const PATIENCE_MS = 1000
 const GATHER_MS = 2
 /** Finished work stays registered for up to this long, so that deregistering does not delay pending registrations. */
 const LINGER_MS = 100
-/** Shorter than the default time limit of a call, which may wait for an innocent start [quarantine-is-a-pause]. */
-const QUARANTINE_FIRST_MS = 20_000
-/** The pause triples with each further lost host, up to this. */
-const QUARANTINE_MAX_MS = 24 * 3600_000
 /** Limits the calls that are registered before their actors have started. If this host is lost, all of them are blamed. */
 const MOST_EXPECTED = 100
 const AGAIN_FIRST_MS = 50
@@ -47,11 +42,17 @@ const BLAMELESS = { lost: 0, lostAt: 0 }
 
 export const START: Work = { method: '', args: '' }
 
+type Call = Pick<CallFrame, 'method' | 'args'> & Partial<Pick<CallFrame, 'id'>>
+
+/** Whether the call is the run of a declared job. */
+export const isJob = ({ id }: Call): boolean =>
+  id?.path === '' && id.caller.endsWith(JOBS) && actorOfCaller(id.caller)?.actor === JOBS
+
+/** Each run of a job has another time as its argument. If that counted, each would end another host. */
+export const blamedFor = (call: Call): Omit<Origin, 'actor'> => (isJob(call) ? { method: call.method } : call)
+
 /** Identifies work by method and arguments. */
-export const workOf = ({ method, args }: Pick<CallFrame, 'method' | 'args'>): Work => ({
-  method,
-  args: digestOf(args),
-})
+export const workOf = (call: Call): Work => workIn(blamedFor(call))
 
 function itemOf(
   { key: actor, epoch }: ActorEntry,
@@ -220,12 +221,11 @@ export class PoisonChecks {
   #waits(entry: ActorEntry, work: Work, name: string): boolean {
     const { lost, lostAt } = this.#blameOf(entry, () => work)
     if (lost < MOST_LOST) return false
-    if (lost >= RELAPSED_LOST && absentRegistryReplicas(this.#init.mesh).length > 0) return true // [culprit-awaits-replicas]
     const now = this.#init.clock.now()
     const since = this.#quarantined.get(name) ?? now
     this.#quarantined.set(name, since)
     const passed = Math.max(now - since, this.#init.clock.wall() - lostAt)
-    const waits = passed < Math.min(QUARANTINE_MAX_MS, QUARANTINE_FIRST_MS * 3 ** (lost - MOST_LOST))
+    const waits = isHeldBack(this.#init.mesh, lost, passed)
     if (!waits) this.#quarantined.delete(name)
     return waits
   }
@@ -340,9 +340,9 @@ export class PoisonChecks {
 }
 
 /** An explanation for people, with what to do. */
-export function quarantineReason({ key }: Pick<ActorEntry, 'key'>, { method }: Work): string {
-  const what = method === '' ? `the start of ${key}` : `${key}.${method} with these arguments`
-  return `${what} is quarantined: it has ended its peer, or was running at crash after crash. Unless those had another cause, look for an endless loop, process.exit, a full heap or a crash of native code in it. It may run again after a pause, or at once after \`mesh actors restart ${key}\``
+export function quarantineReason({ key }: Pick<ActorEntry, 'key'>, { method, args }: Work): string {
+  const what = method === '' ? `the start of ${key}` : `${key}.${method}${args && ' with these arguments'}`
+  return `${what} is quarantined: ${WHY_QUARANTINED}. It may run again after a pause, or at once after \`mesh actors restart ${key}\``
 }
 
 export const quarantinedError = (entry: ActorEntry, work: Work): QuarantinedError =>

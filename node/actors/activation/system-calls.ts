@@ -15,6 +15,8 @@ import {
 } from '../../../checkpoint/records/task-queue.ts'
 import { bytes, count, flag, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
 import { BadInputError, MeshError } from '../../api/errors.ts'
+import type { Origin } from '../../api/running-call.ts'
+import { runAppCode } from '../call/app-code.ts'
 import { tooLarge } from '../execute/method-errors.ts'
 import { UnfitState, whySchemaRefuses } from '../execute/migration.ts'
 import type { CallFrame } from '../messages/frames.ts'
@@ -133,8 +135,11 @@ export async function replacementIn(frame: CallFrame, actor: Actor): Promise<Rep
   if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs a state`)
   const { version, fields, init, alarms = [], mayReplace, partners, isTrial, record } = sent
   const state = decodeUser(sent.state, makeRef) as object
-  const stored = await currentOf(actor, { state, version, fields, init })
-  const refusal = frame.method === IMPORT ? whySchemaRefuses(actor.info, stored.state) : undefined
+  const work = { actor: entry.key, method: frame.method, args: frame.args }
+  const stored = await currentOf(actor, { state, version, fields, init }, work)
+  const by = { origin: work, strayed: (error: unknown) => services.strayed(entry, error) }
+  const refusal =
+    frame.method === IMPORT ? runAppCode(by, () => whySchemaRefuses(actor.info, stored.state)) : undefined
   if (refusal !== undefined) throw new BadInputError(refusal)
   const origin = record === undefined ? 'backup' : `record ${record}`
   const did = `#restore ${frame.method === IMPORT ? 'import' : origin}`
@@ -149,9 +154,10 @@ export async function currentOf(
     services: { shapes },
   }: Omit<Actor, 'services'> & { readonly services: Pick<HostServices, 'shapes'> },
   earlier: Stored,
+  origin: Origin = { actor: entry.key, method: RESTORE },
 ): Promise<Stored> {
   try {
-    return shapes.fits(info, earlier) ? earlier : await shapes.preview(info, entry.key, earlier)
+    return shapes.fits(info, earlier) ? earlier : await shapes.previewFor(info, origin, earlier)
   } catch (error) {
     if (!(error instanceof UnfitState)) throw error
     if (earlier.version === info.version) return earlier // Its constructor fails, which a later release may mend.

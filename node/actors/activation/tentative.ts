@@ -6,6 +6,7 @@ import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import { TaskQueue, type TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'
 import type { IndexRow } from '../../api/indexes.ts'
+import { currentScope } from '../call/scope.ts'
 import { difference, encodePatch } from '../execute/diff.ts'
 import { type Version, versionOf } from '../execute/executor.ts'
 import { entriesIn, stateAfter } from '../execute/index-entries.ts'
@@ -14,6 +15,7 @@ import { changesTooMuch, MOST_CHANGE_BYTES } from '../transaction/limits.ts'
 import { shrinks } from './full-disk.ts'
 import { type IndexKeys, keysOf } from './index-checks.ts'
 import type { ActorParts } from './live-actor-init.ts'
+import { blamedFor } from './poison-checks.ts'
 
 export class Tentative {
   /** The number of calls that have changed something. */
@@ -78,7 +80,7 @@ export class Tentative {
 
   /** Adds the change of a call that has returned. Throws, and adds nothing, if it is too large or an index refuses it. */
   add(
-    { method, args }: Pick<CallFrame, 'method' | 'args'>,
+    call: Pick<CallFrame, 'method' | 'args' | 'id'>,
     patches: Uint8Array | undefined,
     tasks: readonly TaskQueueChange[],
   ): void {
@@ -90,7 +92,7 @@ export class Tentative {
       const after = stateAfter(this.#state, patches && decodePatch(patches, services.makeRef))
       const before = log.absence ? undefined : log.state
       const keys = keysOf(this.#parts, before, isDeleted ? undefined : after, {
-        work: { method, args },
+        work: blamedFor(call),
         needsAll: true,
       })
       this.keys = keys.filter(({ index }) => index.isUnique)
@@ -100,7 +102,7 @@ export class Tentative {
     this.#bytes = bytes
     if (patches !== undefined) this.#patches.push(patches)
     this.tasks.push(...tasks)
-    this.method = method
+    this.method = call.method
     this.writes++
   }
 
@@ -115,10 +117,13 @@ export class Tentative {
 
   /** The actor's rows in that index. `running`: the state of a method that has not returned yet. */
   rows(index: string, running: object | undefined): readonly IndexRow[] {
-    const { entry, info } = this.#parts
+    const { entry, info, services } = this.#parts
     const name = nameOfActor(entry.key)
     const declared = info.indexes.find((each) => each.name === index)
-    const entries = declared && (running || this.exists) && entriesIn(declared, running ?? this.#state, name)
+    const origin = currentScope()?.origin ?? { actor: entry.key, method: this.method }
+    const by = { origin, strayed: (error: unknown) => services.strayed(entry, error) }
+    const entries =
+      declared && (running || this.exists) && entriesIn(declared, running ?? this.#state, name, by)
     return entries instanceof Map
       ? Array.from(entries.values(), ([key, value]) => ({ name, key, value }))
       : []

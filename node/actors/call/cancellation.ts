@@ -1,7 +1,8 @@
 // Cancelled calls: an AbortSignal at the caller, and the running call's own signal at the host.
 
 import { CallCancelledError } from '../../api/errors.ts'
-import { runAs, type Strayed } from '../../api/running-call.ts'
+import type { Attribution } from '../../api/running-call.ts'
+import { runAppCode } from './app-code.ts'
 
 /** A signal that is aborted as soon as one of these is; undefined if there is none. */
 export const anySignal = (one?: AbortSignal, other?: AbortSignal): AbortSignal | undefined =>
@@ -30,8 +31,8 @@ export async function unlessAborted<T>(
 export class Cancellation {
   #controller: AbortController | undefined
   #cancelled = false
-  /** Gets the errors of the signal's listeners, which are code of the actor. */
-  strayed: Strayed | undefined
+  /** For the listeners of the signal, which are code of the actor. */
+  attribution: Attribution | undefined
   #listeners: (() => void)[] | undefined
 
   get isCancelled(): boolean {
@@ -47,7 +48,7 @@ export class Cancellation {
   cancel(): void {
     if (this.#cancelled) return
     this.#cancelled = true
-    runAs({ open: false, strayed: this.strayed }, () => this.#controller?.abort(reason()))
+    runAppCode(this.attribution ?? {}, () => this.#controller?.abort(reason()))
     for (const heard of this.#listeners ?? []) heard()
   }
 

@@ -9,7 +9,6 @@ import { MeshUnavailableError, StateError } from '../../api/errors.ts'
 import type { IndexRow } from '../../api/indexes.ts'
 import {
   type AlarmsView,
-  type Attribution,
   mayBeSharedCallback,
   type Origin,
   type RunningCall,
@@ -43,11 +42,8 @@ export function currentScope(): CallScope | undefined {
 /** The error handler of the object whose code runs, or which started it. Undefined for code of the app. */
 export const currentStrayed = (): Strayed | undefined => running.getStore()?.strayed
 
-/** Runs code of an actor that belongs to no call. */
-export const besideCalls = <T>(
-  work: () => T,
-  { strayed, origin }: Attribution = running.getStore() ?? {},
-): T => runAs({ open: false, strayed, origin }, work)
+/** Runs work that belongs to no call. Its uncaught errors stay those of the running code. */
+export const besideCalls = <T>(work: () => T): T => runAs({ open: false, strayed: currentStrayed() }, work)
 
 /** A call's view of its actor's state. */
 export interface CallState {
@@ -275,7 +271,7 @@ export class CallScope implements RunningCall {
 
   /** Aborted when the call is cancelled. */
   get signal(): AbortSignal {
-    this.#cancellation.strayed = this.strayed
+    this.#cancellation.attribution = { strayed: this.strayed, origin: this.origin }
     return this.#cancellation.signal
   }
 

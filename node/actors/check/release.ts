@@ -236,7 +236,7 @@ function* workOf(actor: ActorKey, { taskQueue, state, absence }: Replayed): Iter
 function withRows(info: TypeInfo, state: object, trial: Trial): Trial {
   const problems = [...trial.problems]
   const rows = info.indexes.flatMap((index) => {
-    const entries = entriesIn(index, state, nameOfActor(trial.actor))
+    const entries = entriesIn(index, state, nameOfActor(trial.actor), {})
     if (!(entries instanceof Error)) {
       const taken = index.isUnique ? Array.from(entries.keys(), digestOf) : []
       return { digests: digestsOf(index.name, entries), taken }

@@ -10,7 +10,7 @@ import { migrationsIn } from '../../../mesh/registry/migrations.ts'
 import type { ArchiveAddress } from '../../api/archive.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { actorsIn } from '../backup/backed-up-actors.ts'
-import { besideCalls } from '../call/scope.ts'
+import { runAppCode, startOf } from '../call/app-code.ts'
 import { entriesIn } from '../execute/index-entries.ts'
 import { inPresentShape } from '../execute/migration.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
@@ -84,8 +84,9 @@ export async function* runningRows(
   // The constructor of a class with isolation costs a thread, so it runs only where it may be needed.
   const stateOf = async (info: TypeInfo, actor: ActorKey, stored: Replayed): Promise<object | undefined> => {
     if (converted.has(info.name)) return stored.state
-    const construct = (init: Uint8Array) => hosting().initialState(info, actor, init)
-    return (await besideCalls(() => inPresentShape(info, stored, makeRef, construct)).catch(() => {}))?.state
+    const construct = (init: Uint8Array) => hosting().initialState(info, startOf(actor), init)
+    const convert = () => inPresentShape(info, stored, makeRef, construct)
+    return (await runAppCode({}, convert).catch(() => {}))?.state
   }
   const spend = (records: number, bytes: number): unknown => {
     checkOpen()
@@ -99,7 +100,7 @@ export async function* runningRows(
     const state = await stateOf(info, actor, stored)
     if (state === undefined) continue
     const rows = info.indexes.flatMap((index) => {
-      const entries = entriesIn(index, state, nameOfActor(actor))
+      const entries = entriesIn(index, state, nameOfActor(actor), {})
       return entries instanceof Error ? [] : [digestsOf(index.name, entries)]
     })
     yield { actor, rows }

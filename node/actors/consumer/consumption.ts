@@ -6,14 +6,18 @@
 //   fails once more, does it become a dead letter.
 // - [letter-has-no-state] A dead letter only names its actor. Its retry reads the present state, between two passes, when no
 //   older state can be on its way. A later change that succeeds withdraws the letter.
+// - [deadly-change-is-singled-out] After a batch has ended its host, the next host gets the changes one by one. One that has
+//   ended a host alone becomes a dead letter without another attempt, so that the others go on.
 
+import { encode } from '../../../checkpoint/records/codec.ts'
 import { actorKey, nameOfActor } from '../../../mesh/ids.ts'
 import type { ConsumedChange, ConsumerContext, ConsumerStatus } from '../../api/consumers.ts'
-import { CursorExpiredError } from '../../api/errors.ts'
+import { CursorExpiredError, QuarantinedError } from '../../api/errors.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import type { Watch } from '../../api/watch.ts'
 import { Signal, sleep } from '../../ports/timing.ts'
 import { unlessAborted } from '../call/cancellation.ts'
+import { digestOf } from '../call/unanswered.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { type ChangeReader, PACE_MS, type SizedChange } from '../query/changes.ts'
 import type { ChangeLetter } from '../system/dead-letters.ts'
@@ -28,6 +32,15 @@ const BATCH_BYTES = 4 * 1024 * 1024
 const REST_MS = 3600_000
 
 const OUTDATED = new Error('the lease is over')
+const DEADLY = causeOf(
+  new QuarantinedError(
+    'this change has ended the peer of its consumer. Look for an endless loop or process.exit in handle',
+  ),
+)
+
+/** A newer state of the same actor is another batch. */
+export const encodeBatch = (changes: readonly ConsumedChange[]): Uint8Array =>
+  encode(changes.map(({ name, state }) => [name, state]))
 
 export interface ConsumerParts extends Pick<RuntimeParts, 'mesh' | 'clock' | 'logger'> {
   readonly reader: (consumer: Declared, after: string | undefined) => ChangeReader
@@ -40,9 +53,13 @@ export interface ConsumptionInit extends ConsumerParts {
   readonly consumer: Declared
   readonly lease: Lease
   /** Undefined if the lease is over. */
-  readonly save: (position: Position) => Promise<Lease | undefined>
+  readonly save: (position: Position, hasTriedAll: boolean) => Promise<Lease | undefined>
   /** Runs code of the app, within its time. */
-  readonly invoke: (code: (context: ConsumerContext) => unknown, token: number) => Promise<unknown>
+  readonly invoke: (
+    code: (context: ConsumerContext) => unknown,
+    token: number,
+    batch: readonly ConsumedChange[],
+  ) => Promise<unknown>
   /** Ends the work after the present call. */
   readonly stop: AbortSignal
 }
@@ -75,7 +92,7 @@ export class Consumption {
     this.#lease = lease
     this.#read = { cursor: lease.cursor, behindSince: lease.behindSince ?? clock.wall() }
     this.#reader = init.reader(consumer, lease.cursor)
-    this.#pending = new PendingChanges(consumer)
+    this.#pending = new PendingChanges(consumer, lease.blame?.culprit !== undefined)
     this.#woken = new Signal(clock)
     this.#signal = AbortSignal.any([stop, this.#over.signal])
     this.#signal.addEventListener('abort', () => this.#wake())
@@ -126,7 +143,7 @@ export class Consumption {
   async #reset(): Promise<void> {
     const { code } = this.#init.consumer
     do await this.#pause()
-    while (await this.#attempt([], (context) => code.reset(context)))
+    while (await this.#attempt([], [], (context) => code.reset(context)))
     await this.#withdraw([...this.#letters.keys()])
   }
 
@@ -140,7 +157,9 @@ export class Consumption {
       const isRetry: boolean = mayRetry && dueInMs <= 0
       mayRetry = !isRetry
       const retried = this.#pass ? undefined : this.#retriedLetters()
-      if (isRetry) await this.#retry(nextRetry!)
+      const deadly = (isRetry ? [nextRetry!] : nextBatch).find((change) => this.#isDeadly(change))
+      if (deadly) await this.#singleOut(deadly)
+      else if (isRetry) await this.#retry(nextRetry!)
       else if (nextBatch.length > 0) await this.#handle(nextBatch)
       else if (retried?.length && !pending.isFull) await this.#takeLetters(retried)
       else if (this.#read.behindSince !== undefined && !pending.isFull) await this.#readBatch()
@@ -176,34 +195,56 @@ export class Consumption {
 
   /** [outage-makes-no-letters] */
   async #retry(change: Pending): Promise<void> {
-    const { consumer, call, logger } = this.#init
+    const { consumer } = this.#init
     const { probe } = this.#pending
     const isLast = change.failures + 1 >= consumer.retry.attempts && probe !== undefined
     const isUp = isLast && (await this.#handle([], [probe])) === undefined
     await this.#pause()
     const failure = await this.#handle([change])
-    if (!isUp || failure === undefined) return
+    if (isUp && failure !== undefined) await this.#keepLetter(change, failure)
+  }
+
+  /** [deadly-change-is-singled-out]. Without room for its letter, the change waits like one that has thrown. */
+  async #singleOut(change: Pending): Promise<void> {
+    if (await this.#keepLetter(change, DEADLY)) return
+    this.#cause = DEADLY.cause
+    this.#pending.failed([change], this.#init.clock.now())
+  }
+
+  #isDeadly({ change }: Pending): boolean {
+    const culprit = this.#lease.blame?.culprit
+    return culprit !== undefined && culprit === digestOf(encodeBatch([change]))
+  }
+
+  /** False if there is no room for the letter. */
+  async #keepLetter(change: Pending, failure: ReturnType<typeof causeOf>): Promise<boolean> {
+    const { consumer, call, logger } = this.#init
     const actor = actorKey(consumer.info.name, change.change.name)
-    if (!(await call(DEAD_LETTERS_TYPE, 'keepChange', [consumer.name, actor, change.failures, failure])))
-      return
+    const attempts = Math.max(1, change.failures)
+    if (!(await call(DEAD_LETTERS_TYPE, 'keepChange', [consumer.name, actor, attempts, failure])))
+      return false
     logger.warn({ consumer: consumer.name, actor }, `a change has become a dead letter: ${failure.cause}`)
     this.#pending.remove(change)
     await this.#loadLetters()
     await this.#save(this.#position)
+    return true
   }
 
   #handle(batch: readonly Pending[], changes: readonly ConsumedChange[] = batch.map(({ change }) => change)) {
     // Copies, because a handler that changes a state and then throws must get the original again.
-    return this.#attempt(batch, (context) => this.#init.consumer.code.handle(snapshot(changes), context))
+    return this.#attempt(batch, changes, (context) =>
+      this.#init.consumer.code.handle(snapshot(changes), context),
+    )
   }
 
   /** Resolves with the cause if the code has thrown. */
   async #attempt(
     batch: readonly Pending[],
+    changes: readonly ConsumedChange[],
     code: (context: ConsumerContext) => unknown,
   ): Promise<ReturnType<typeof causeOf> | undefined> {
     const { consumer, invoke, logger, clock, stop } = this.#init
-    const failure = await invoke(code, this.#lease.token).then(
+    const failure = await invoke(code, this.#lease.token, changes).then(
       () => undefined,
       (err: unknown) => {
         stop.throwIfAborted()
@@ -224,7 +265,9 @@ export class Consumption {
   }
 
   async #save(position: Position): Promise<void> {
-    const lease = await this.#init.save(position)
+    const hasTriedAll =
+      this.#hasSavedPass && this.#pending.nextBatch.length + this.#retriedLetters().length === 0
+    const lease = await this.#init.save(position, hasTriedAll) // [lease-counts-crashes]
     if (lease === undefined) this.#over.abort(OUTDATED)
     else this.#lease = lease
   }

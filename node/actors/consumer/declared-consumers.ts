@@ -5,7 +5,7 @@ import { amount, nullable, object, oneOf, text } from '../../../checkpoint/shape
 import type { BootId } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import type { ActorContext } from '../../api/actor.ts'
-import type { ConsumerContext, ConsumerStatus } from '../../api/consumers.ts'
+import type { ConsumedChange, ConsumerContext, ConsumerStatus } from '../../api/consumers.ts'
 import { BadInputError, CallCancelledError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { needed, type Services } from '../../api/services.ts'
@@ -13,17 +13,19 @@ import { requestType } from '../../driver/mesh-handle.ts'
 import { name as anyName } from '../../driver/registry-shapes.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { Backoff, Signal } from '../../ports/timing.ts'
+import { runAppCode } from '../call/app-code.ts'
 import { unlessAborted } from '../call/cancellation.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/client.ts'
 import { causeOf } from '../task-queue/failed-work.ts'
 import { CONSUMERS_TYPE } from '../type/reserved.ts'
-import { type ConsumerParts, Consumption } from './consumption.ts'
+import { type ConsumerParts, Consumption, encodeBatch } from './consumption.ts'
 import { chosenOffer, type Declared, offersIn } from './declaration.ts'
-import type { Lease } from './leases.ts'
+import { keyOfConsumer, type Lease } from './leases.ts'
 
 /** The former host needs the time of one batch to give the lease back. */
 const ACQUIRE_MS = [10, 500] as const
 const AFTER_ERROR_MS = [250, 10_000] as const
+const QUARANTINE_POLL_MS = 1000
 const STATUS_MS = 1000
 /** A peer that leaves waits this long to save a position. Without that, as in a mesh without a majority, one batch comes again. */
 const LAST_REPORTS_MS = 2000
@@ -212,8 +214,12 @@ class Runner {
     const [acquiring, afterError] = [new Backoff(...ACQUIRE_MS), new Backoff(...AFTER_ERROR_MS)]
     while (!signal.aborted)
       try {
-        const lease = (await this.#call('acquire')) as Lease | undefined
+        const lease = (await this.#call('acquire')) as Lease | string | undefined
         if (signal.aborted) break
+        if (typeof lease === 'string') {
+          await this.#sitOut(lease)
+          continue
+        }
         await (lease ? this.#consume(lease) : this.#woken.wait(acquiring.next()))
         this.#error = undefined
       } catch (err) {
@@ -233,13 +239,20 @@ class Runner {
       }
   }
 
+  #sitOut(why: string): Promise<unknown> {
+    if (why !== this.#error)
+      this.#init.logger.warn({ consumer: this.#consumer.name }, `a consumer waits: ${why}`)
+    this.#error = why
+    return this.#woken.wait(QUARANTINE_POLL_MS)
+  }
+
   async #consume(lease: Lease): Promise<void> {
     const consumption = new Consumption({
       ...this.#init,
       consumer: this.#consumer,
       lease: { ...lease, behindSince: Math.min(lease.behindSince ?? Infinity, this.#behindSince) },
-      save: (position) => this.#call('save', lease.resets, position) as Promise<Lease | undefined>,
-      invoke: (code, token) => this.#invoke(code, token),
+      save: (...report) => this.#call('save', lease.resets, ...report) as Promise<Lease | undefined>,
+      invoke: (...call) => this.#invoke(...call),
       stop: this.#finished.signal,
     })
     this.#consumption = consumption
@@ -249,8 +262,12 @@ class Runner {
     })
   }
 
-  async #invoke(code: (context: ConsumerContext) => unknown, fencingToken: number): Promise<unknown> {
-    const { clock, services, actor, onConsume = (_, work) => work() } = this.#init
+  async #invoke(
+    code: (context: ConsumerContext) => unknown,
+    fencingToken: number,
+    batch: readonly ConsumedChange[],
+  ): Promise<unknown> {
+    const { clock, logger, services, actor, onConsume = (_, work) => work() } = this.#init
     const { name, timeoutMs } = this.#consumer
     const controller = new AbortController()
     const { signal } = controller
@@ -268,7 +285,16 @@ class Runner {
       signal,
       fencingToken,
     }
-    const call = async (): Promise<unknown> => code(context)
+    const origin = {
+      actor: keyOfConsumer(name),
+      method: this.#boot,
+      get args() {
+        return encodeBatch(batch)
+      },
+    }
+    const strayed = (err: unknown) =>
+      logger.warn({ consumer: name, err }, 'nobody caught an error of this consumer')
+    const call = () => runAppCode({ origin, strayed }, async () => code(context))
     return onConsume(name, () => unlessAborted(signal, call(), () => signal.reason)).finally(() => {
       timer.cancel()
       this.#calling = undefined

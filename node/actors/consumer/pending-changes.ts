@@ -44,10 +44,14 @@ export class PendingChanges {
   readonly #handled = new Map<string, ConsumedChange>()
   #size: number
   #failuresInRow = 0
+  /** So many further changes go one by one [deadly-change-is-singled-out]. */
+  #singles: number
 
-  constructor(options: Pick<Declared, 'batchSize' | 'retry'>) {
+  /** `hasDeadlyBatch`: the first batch has ended the last host. */
+  constructor(options: Pick<Declared, 'batchSize' | 'retry'>, hasDeadlyBatch = false) {
     this.#options = options
     this.#size = options.batchSize
+    this.#singles = hasDeadlyBatch ? options.batchSize : 0
   }
 
   /** [cursor-waits-for-handler]. Undefined if nothing is pending. */
@@ -68,7 +72,7 @@ export class PendingChanges {
 
   /** Empty if the line is. */
   get nextBatch(): readonly Pending[] {
-    return [...this.#line.values().take(this.#size)]
+    return [...this.#line.values().take(this.#singles > 0 ? 1 : this.#size)]
   }
 
   /** Of those that have failed alone, the one that is due first. */
@@ -107,6 +111,7 @@ export class PendingChanges {
     for (const { change } of batch.slice(-PROBES)) this.#handled.set(change.name, change)
     for (const name of [...this.#handled.keys()].slice(0, -PROBES)) this.#handled.delete(name)
     this.#size = Math.min(2 * this.#size, this.#options.batchSize)
+    this.#singles = Math.max(0, this.#singles - batch.length)
     this.#failuresInRow = 0
   }
 

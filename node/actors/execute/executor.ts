@@ -10,6 +10,7 @@
 //   nothing, and another one replaces it.
 
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import type { Origin } from '../../api/running-call.ts'
 import type { CallScopeInit } from '../call/scope.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -43,6 +44,8 @@ export interface Invocation {
   readonly args: Uint8Array
   /** The ID of the workflow whose code it is. */
   readonly workflow?: string
+  /** The run of a job is the same work whatever its `args`, which only say when it was due. */
+  readonly isJob?: boolean
   readonly base: Version
   readonly scope: CallScopeInit
   /** For a watch: called if its method returns a promise. */
@@ -93,6 +96,8 @@ export interface ExecutorInit {
   readonly context: Context
   /** Encoded arguments of the constructor; empty for none. */
   readonly init: Uint8Array
+  /** The work for which the object is made, if that is not the start of its actor. */
+  readonly origin?: Origin
   /** Aborted if the executor is no longer needed, whatever it is doing. */
   readonly signal: AbortSignal | undefined
   /** The executor was lost [executor-fails-alone], perhaps before it was opened. Never called after `end`. */

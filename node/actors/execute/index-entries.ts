@@ -4,6 +4,8 @@
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { type Patch, patched } from '../../../checkpoint/records/patches.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
+import type { Attribution } from '../../api/running-call.ts'
+import { runAppCode } from '../call/app-code.ts'
 import { type Entries, entriesOf, type IndexInfo } from '../type/indexes.ts'
 import { Draft } from './draft.ts'
 import type { Footprint } from './footprint.ts'
@@ -16,9 +18,15 @@ export const stateAfter = (state: object, patch: Patch | undefined): object =>
   patch === undefined ? state : (patched(viewOf(state), patch) as object)
 
 /** Entries that share nothing with the state, or the BadInputError that says why there are none. `reads` gets what the function has read. */
-export function entriesIn(index: IndexInfo, state: object, name: string, reads?: Footprint): Entries | Error {
+export function entriesIn(
+  index: IndexInfo,
+  state: object,
+  name: string,
+  by: Attribution,
+  reads?: Footprint,
+): Entries | Error {
   try {
-    return entriesOf(index, viewOf(state, reads), name)
+    return runAppCode(by, () => entriesOf(index, viewOf(state, reads), name))
   } catch (error) {
     return error as Error
   }

@@ -6,8 +6,7 @@ import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorContext, AnyActor } from '../../api/actor.ts'
 import { construct } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
-import type { Attribution } from '../../api/running-call.ts'
-import { besideCalls, type CallScope } from '../call/scope.ts'
+import type { CallScope } from '../call/scope.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Draft } from './draft.ts'
 import { callOf } from './open-calls.ts'
@@ -20,13 +19,8 @@ export interface Instance {
 }
 
 /** Throws the constructor's errors. */
-export function makeInstance(
-  info: TypeInfo,
-  context: ActorContext,
-  make: () => AnyActor,
-  attribution: Attribution,
-): Instance {
-  const actor: AnyActor = besideCalls(() => construct(context, make), attribution)
+export function makeInstance(info: TypeInfo, context: ActorContext, make: () => AnyActor): Instance {
+  const actor: AnyActor = construct(context, make)
   if (info.ownState) return { actor, initial: () => ownInitial(info.name, actor) }
   const initial: unknown = Object.hasOwn(actor, 'state') && actor.state !== undefined ? actor.state : {}
   if (typeof initial !== 'object' || initial === null) {

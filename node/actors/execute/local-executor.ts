@@ -6,10 +6,11 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { AnyActor } from '../../api/actor.ts'
 import { UnknownMethodError } from '../../api/errors.ts'
-import type { Attribution, Origin, Strayed } from '../../api/running-call.ts'
+import type { Origin, Strayed } from '../../api/running-call.ts'
+import { runAppCode, startOf } from '../call/app-code.ts'
 import { passedOn } from '../call/call-errors.ts'
 import { unlessAborted } from '../call/cancellation.ts'
-import { besideCalls, CallScope, type CallState, currentScope } from '../call/scope.ts'
+import { CallScope, type CallState, currentScope } from '../call/scope.ts'
 import { STORE_UPDATES } from '../messages/flow-requests.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type BuiltInActor, CHANGED } from '../type/reserved.ts'
@@ -69,9 +70,9 @@ export class LocalExecutor implements Executor {
     this.#args = init.init
     this.#limits = init.limits
     this.#strayed = init.strayed
-    const { actor, initial } = this.#make(this.#context)
+    const { actor, initial } = this.#asStart(() => this.#make(this.#context), init.origin)
     this.#instance = actor
-    this.initial = kept(initial())
+    this.initial = kept(this.#asStart(initial, init.origin)) // runs getState
   }
 
   async begin({ copy, fields }: Version, isInitial: boolean): Promise<void> {
@@ -80,7 +81,7 @@ export class LocalExecutor implements Executor {
   }
 
   async renew({ copy }: Version): Promise<void> {
-    const { actor } = this.#make(Context.restored(this.#context))
+    const { actor } = this.#asStart(() => this.#make(Context.restored(this.#context)))
     this.#load(actor, copy.state)
     this.#instance = actor
   }
@@ -125,7 +126,7 @@ export class LocalExecutor implements Executor {
     const result = kind === 'hook' || isValue ? NOTHING : draft.encodeResult(returned)
     if (result.length > maxBytes) throw tooLarge('result', result.length, maxBytes)
     closeCall(scope)
-    const patches = this.#info.ownState ? besideCalls(() => draft.finish(), scope) : draft.finish() // runs getState
+    const patches = this.#info.ownState ? runAppCode(scope, () => draft.finish()) : draft.finish() // runs getState
     if (kind === 'read' || kind === 'watch') refuseChange(this.#info, method, patches)
     if (patches !== undefined && patches.length > maxBytes)
       throw tooLarge('change of state', patches.length, maxBytes)
@@ -159,22 +160,22 @@ export class LocalExecutor implements Executor {
   #make(context: Context): Instance {
     const args =
       this.#args.length === 0 ? [] : (decodeArguments(this.#args, this.#limits.makeRef) as unknown[])
-    return makeInstance(this.#info, context, () => new this.#info.type(...args), this.#ofStart())
+    return makeInstance(this.#info, context, () => new this.#info.type(...args))
   }
 
-  #ofStart(): Attribution {
-    return { strayed: this.#strayed, origin: { actor: this.#context.key as ActorKey, method: '' } }
+  #asStart<Result>(code: () => Result, origin = startOf(this.#context.key as ActorKey)): Result {
+    return runAppCode({ strayed: this.#strayed, origin }, code)
   }
 
-  #originOf({ kind, method, args, closure, workflow }: Invocation): Origin {
+  #originOf({ kind, method, args, closure, workflow, isJob }: Invocation): Origin {
     const actor = this.#context.key as ActorKey
-    if (kind === 'hook') return { actor, method: '' }
+    if (kind === 'hook') return startOf(actor)
     if (workflow !== undefined) return { actor, method, args: encode(workflow) }
-    return { actor, method, args: closure === undefined ? args : undefined }
+    return { actor, method, args: closure === undefined && !isJob ? args : undefined }
   }
 
   #load(actor: AnyActor, state: object): void {
-    besideCalls(() => loadOwn(this.#info.name, actor, state, this.#limits.makeRef), this.#ofStart())
+    this.#asStart(() => loadOwn(this.#info.name, actor, state, this.#limits.makeRef))
   }
 
   #scope(work: Invocation, draft: CallState): CallScope {

@@ -14,7 +14,7 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { AnyActor, OwnState } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
-import { besideCalls, type CallState } from '../call/scope.ts'
+import type { CallState } from '../call/scope.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { difference, encodePatch } from './diff.ts'
 import { UnfitState } from './migration.ts'
@@ -83,7 +83,7 @@ export function loadOwn(type: string, actor: AnyActor, state: object, makeRef: M
 }
 
 function loadAtOnce(actor: OwnStateActor, state: unknown): void {
-  const loaded: unknown = besideCalls(() => actor.loadState(state))
+  const loaded: unknown = actor.loadState(state)
   if (!types.isPromise(loaded)) return
   loaded.catch(() => {})
   throw new TypeError('it returned a promise. Load the state at once, and do asynchronous work in onActivate')
@@ -91,7 +91,7 @@ function loadAtOnce(actor: OwnStateActor, state: unknown): void {
 
 /** Checks that the state is an object. */
 function stateOf(type: string, actor: OwnStateActor): object {
-  const value: unknown = besideCalls(() => actor.getState())
+  const value: unknown = actor.getState()
   if (typeof value !== 'object' || value === null || types.isPromise(value)) {
     if (types.isPromise(value)) value.catch(() => {})
     const what = types.isPromise(value) ? 'a promise' : String(value)

@@ -1,18 +1,34 @@
 // What this peer knows of the shapes of its classes. A class does not declare its fields: only its constructor shows them. So
 // they are learned from the objects that are made anyway, always with the name and the arguments of a real actor.
+//
+// - [stored-state-is-a-start] Any peer may run code of a class on a stored state: the replica of an index, a reader, or a host
+//   that tries a release. If that code ends its peer, the actor's start is blamed. While the start is quarantined, only its
+//   owner tries the code again, after a poison check.
 
 import { hash } from 'node:crypto'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import type { ActorKey } from '../../../mesh/ids.ts'
+import { type ActorKey, nameOfActor } from '../../../mesh/ids.ts'
 import type { ActorClass } from '../../api/actor.ts'
-import { outside } from '../../api/running-call.ts'
-import { besideCalls } from '../call/scope.ts'
+import { type Attribution, type Origin, outside } from '../../api/running-call.ts'
+import { runAppCode, startOf } from '../call/app-code.ts'
+import type { Entries, IndexInfo } from '../type/indexes.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { inPresentShape, SKIPPED, type Stored } from './migration.ts'
+import { entriesIn } from './index-entries.ts'
+import { inOlderVersion, inPresentShape, SKIPPED, type Stored, UnfitState } from './migration.ts'
 import { fieldsOf } from './new-fields.ts'
 
 /** Runs the constructor with these encoded arguments, as for a stand-in, and resolves with the state that it has set. */
-export type Construct = (info: TypeInfo, actor: ActorKey, args: Uint8Array) => Promise<object>
+export type Construct = (info: TypeInfo, origin: Origin, args: Uint8Array) => Promise<object>
+
+export interface ShapesInit {
+  readonly makeRef: MakeRef
+  readonly construct: Construct
+  readonly isQuarantined: (actor: ActorKey) => boolean
+  /** Reports an error that code of the class has left uncaught. */
+  readonly strayed: (actor: ActorKey, error: unknown) => void
+}
+
+const QUARANTINED = 'its start is quarantined'
 
 interface Shape {
   /** Of the first object's fields. It never changes, because another one would begin another pass. */
@@ -22,13 +38,11 @@ interface Shape {
 }
 
 export class Shapes {
-  readonly #makeRef: MakeRef
-  readonly #construct: Construct
+  readonly #init: ShapesInit
   readonly #known = new WeakMap<ActorClass, Shape>()
 
-  constructor(makeRef: MakeRef, construct: Construct) {
-    this.#makeRef = makeRef
-    this.#construct = construct
+  constructor(init: ShapesInit) {
+    this.#init = init
   }
 
   /** Undefined until an object was made here. */
@@ -64,14 +78,20 @@ export class Shapes {
 
   /** What a conversion would store, or `stored` itself if that needs none. Rejects with UnfitState. */
   async preview(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<Stored> {
+    if (this.#init.isQuarantined(actor)) throw new UnfitState(QUARANTINED) // [stored-state-is-a-start]
+    return this.previewFor(info, startOf(actor), stored)
+  }
+
+  /** The same as a part of work that has passed its own poison check. */
+  async previewFor(info: TypeInfo, origin: Origin, stored: Stored): Promise<Stored> {
     let declared: readonly string[] = []
     const construct = async (args: Uint8Array): Promise<object> => {
-      const initial = await outside(() => this.#construct(info, actor, args))
+      const initial = await outside(() => this.#init.construct(info, origin, args))
       declared = this.learn(info, initial)
       return initial
     }
-    const origin = { actor, method: '' }
-    const next = await besideCalls(() => inPresentShape(info, stored, this.#makeRef, construct), { origin })
+    const convert = () => inPresentShape(info, stored, this.#init.makeRef, construct)
+    const next = await runAppCode(this.#attributed(origin), convert)
     const [had, has] = [new Set(stored.fields), new Set(next.fields)]
     const isOther =
       next.version !== stored.version ||
@@ -84,5 +104,23 @@ export class Shapes {
   async canUse(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<boolean> {
     if (stored.version !== info.version) return false
     return this.fits(info, stored) || (await this.preview(info, actor, stored).catch(() => stored)) === stored
+  }
+
+  /** The state for a reader with an older class. Throws UnfitState. */
+  downgraded(info: TypeInfo, actor: ActorKey, stored: Stored, to: number): Stored {
+    if (this.#init.isQuarantined(actor)) throw new UnfitState(QUARANTINED) // [stored-state-is-a-start]
+    return runAppCode(this.#attributed(startOf(actor)), () =>
+      inOlderVersion(info, stored, to, this.#init.makeRef),
+    )
+  }
+
+  /** The entries of a stored state in that index, or the error that says why there are none. */
+  entries(index: IndexInfo, actor: ActorKey, state: object): Entries | Error {
+    if (this.#init.isQuarantined(actor)) return new UnfitState(QUARANTINED) // [stored-state-is-a-start]
+    return entriesIn(index, state, nameOfActor(actor), this.#attributed(startOf(actor)))
+  }
+
+  #attributed(origin: Origin): Attribution {
+    return { origin, strayed: (error) => this.#init.strayed(origin.actor, error) }
   }
 }

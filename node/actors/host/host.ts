@@ -300,6 +300,7 @@ export class Host {
 
   /** Whether the code that meets this state has ended hosts, so that nothing may run it in the background. */
   isQuarantined(key: ActorKey): boolean {
+    if (this.#residents.awake.get(key)?.live) return false // The registry learns only a moment later that a start has succeeded.
     const shard = this.#init.mesh.registry!.shards.of(key)
     const entry = shard && entryIn(shard, key, NO_INCARNATION)
     return entry !== undefined && this.#init.poisonChecks.lostWith(entry, () => START) >= MOST_LOST

@@ -147,9 +147,11 @@ export function makeHosting(init: HostingInit): Hosting {
       events.recovered?.({ actor: key, epoch, sequence, journal: segment.journal })
     },
   })
-  const initialState: Hosting['initialState'] = async (info, key, args) => {
+  const initialState: Hosting['initialState'] = async (info, origin, args) => {
+    const key = origin.actor
     const executor = await init.openExecutor({
       info,
+      origin,
       context: context({ key, restarts: 0, epoch: 0 }, false),
       init: args,
       signal: undefined,

@@ -28,9 +28,7 @@ import { within } from '../../ports/timing.ts'
 import { ByteSemaphore } from '../../scheduling/byte-semaphore.ts'
 import type { Conversion } from '../activation/converter.ts'
 import { keptEntriesOf } from '../activation/kept-entries.ts'
-import { START } from '../activation/poison-checks.ts'
-import { besideCalls } from '../call/scope.ts'
-import { inOlderVersion, UnfitState } from '../execute/migration.ts'
+import { UnfitState } from '../execute/migration.ts'
 import type { Resident } from '../host/residents.ts'
 import {
   type Mention,
@@ -423,9 +421,8 @@ export class FeedService {
     const older = want.kind === 'read' && unfit === undefined ? (want.version ?? version) : version
     // During a deployment, the pages of the former release go on.
     if (older < version && version === info?.version && info.type.downgrade) {
-      const origin = { actor: key, method: START.method }
       try {
-        const back = besideCalls(() => inOlderVersion(info, stored, older, this.#parts.makeRef), { origin })
+        const back = shapes.downgraded(info, key, stored, older)
         return { ...this.#describe(resident, undefined, back, asked, undefined), wasConverted: true }
       } catch (error) {
         if (!(error instanceof UnfitState)) throw error
@@ -448,14 +445,14 @@ export class FeedService {
 
   /** `info`: the class that makes the rows. */
   #describe(
-    { key, activation }: Resident,
+    { key }: Resident,
     info: TypeInfo | undefined,
     stored: Stored,
     wave: Wave,
     unfit: string | undefined,
   ): Content {
     const { want } = wave
-    const { limits, hosting, mesh } = this.#parts
+    const { limits, shapes, mesh } = this.#parts
     const { version } = stored
     const encoded = (): Content['state'] => {
       const state = encode(stored.state)
@@ -464,14 +461,11 @@ export class FeedService {
     if (want.kind !== 'rows')
       return addTo(wave, { version, state: encoded(), unfit, owner: info && mesh.boot })
     if (unfit !== undefined) return { version, unfit }
-    // The registry learns only a moment later that a start has succeeded.
-    if (!activation?.live && hosting().host.isQuarantined(key))
-      return { version, unfit: 'its start is quarantined' }
     const rows = want.indexes.map(([name]): ActorRows | null => {
       const index = info?.indexes.find((each) => each.name === name)
       if (index === undefined) return null
       const kept = keptEntriesOf(stored, index)
-      return kept ? [index.definition, kept] : rowsOf(index, key, stored.state)
+      return kept ? [index.definition, kept] : rowsOf(shapes, index, key, stored.state)
     })
     const areAlike = want.indexes.every(([, definition], n) => rows[n]?.[0] === definition)
     const made = { version, rows, shape: hash53(`${version} ${stored.fields}`) }

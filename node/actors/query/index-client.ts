@@ -126,7 +126,8 @@ export class IndexClient implements InvokeIndex {
         : persist(this.#parts, { title: this.#title, options, attempt }))
       return [page, new Map(names.map((name, n) => [name, states[n]!]))]
     }
-    return pageWithStates(selection, { type, index: info?.indexes.find(({ name }) => name === index), read })
+    const declared = info?.indexes.find(({ name }) => name === index)
+    return pageWithStates(selection, { type, shapes: this.#parts.shapes, index: declared, read })
   }
 
   /** If a method passes the error on, it must not say that the method's own call was not executed. */

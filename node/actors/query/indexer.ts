@@ -319,7 +319,7 @@ export class Indexer {
     const own = stored && (await shapes.canUse(type, actor, stored)) ? stored.state : undefined
     return replicas.map(({ info }, n) => {
       const given = content.rows?.[n]
-      const rows = own && given?.[0] !== info.definition ? rowsOf(info, actor, own) : given
+      const rows = own && given?.[0] !== info.definition ? rowsOf(shapes, info, actor, own) : given
       if (!rows)
         return {
           maker: why ? FAILED : UNKNOWN,

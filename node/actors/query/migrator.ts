@@ -303,11 +303,11 @@ export class Migrator {
 
   /** If no constructor succeeds, the boot stands for the shape. So the pass runs, and names those actors. */
   async #learnShape(type: string): Promise<string> {
-    const { types, shapes, mesh, hosting } = this.#parts
+    const { types, shapes, mesh } = this.#parts
     const info = types.find(type)!
     if (shapes.digestOf(info) === undefined)
       for await (const [actor, stored] of someStates(this.#parts, type, WITNESSES)) {
-        if (!hosting().host.isQuarantined(actor)) await shapes.learnFrom(info, actor, stored)
+        await shapes.learnFrom(info, actor, stored)
         if (shapes.digestOf(info) !== undefined) break
       }
     return shapes.digestOf(info) ?? mesh.boot

@@ -12,9 +12,9 @@
 import { actorKey } from '../../../mesh/ids.ts'
 import type { IndexPage, IndexRow } from '../../api/indexes.ts'
 import { placeIn } from '../call/selection.ts'
+import type { Shapes } from '../execute/shapes.ts'
 import type { Selection } from '../messages/query-requests.ts'
 import type { IndexInfo } from '../type/indexes.ts'
-import { entriesFor } from './rows.ts'
 import type { ReadState } from './state-reads.ts'
 
 /** After that, a page is shorter than it could be. */
@@ -25,6 +25,7 @@ type Placed<Row = IndexRow> = readonly [place: string, row: Row]
 
 export interface PageSource {
   readonly type: string
+  readonly shapes: Shapes
   /** Undefined if this peer's class lacks the index. */
   readonly index: IndexInfo | undefined
   /** Each is at least as new as the one before. */
@@ -54,8 +55,12 @@ export async function pageWithStates(selection: Selection, source: PageSource): 
   }
 }
 
-function rowsOf({ type, index }: PageSource, name: string, state: object | undefined): readonly IndexRow[] {
-  const entries = index && state && entriesFor(index, actorKey(type, name), state)
+function rowsOf(
+  { type, index, shapes }: PageSource,
+  name: string,
+  state: object | undefined,
+): readonly IndexRow[] {
+  const entries = index && state && shapes.entries(index, actorKey(type, name), state)
   return entries instanceof Map ? Array.from(entries.values(), ([key, value]) => ({ name, key, value })) : []
 }
 

@@ -137,14 +137,13 @@ export class Trials {
   }
 
   async #whyUnfit(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<string | undefined> {
-    const { shapes, hosting } = this.#parts
-    if (hosting().host.isQuarantined(actor)) return 'it is quarantined'
+    const { shapes } = this.#parts
     const present = shapes.fits(info, stored)
       ? stored
       : await shapes.preview(info, actor, stored).catch((error: Error) => error)
     if (present instanceof Error) return present.message
     return info.indexes
-      .map((index) => rowsOf(index, actor, present.state)[1])
+      .map((index) => rowsOf(shapes, index, actor, present.state)[1])
       .find((rows) => typeof rows === 'string')
   }
 }

@@ -1,7 +1,7 @@
 // Reserved names: those of the mesh's own actor types, which no app can use or call, and those of system calls.
 
 import type { BuiltInType } from '../../../mesh/grants.ts'
-import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import { type ActorKey, actorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { BadInputError } from '../../api/errors.ts'
 
 /** All names of the mesh's own types begin with it. */
@@ -17,6 +17,9 @@ export const KV_TYPE = builtIn('mesh:kv')
 export const LIMITS_TYPE = builtIn('mesh:limits')
 export const RECEIPTS_TYPE = builtIn('mesh:receipts')
 export const RECHECKS_TYPE = builtIn('mesh:rechecks')
+
+/** No actor. It stands for the callbacks of gateways in an origin. */
+export const GATEWAY = actorKey(`${PREFIX}gateway`, 'all')
 
 /** Keys and dead letters are deleted by changing the actor that has them. So an erasure removes its earlier states. */
 export const erasesHistory = (actor: ActorKey): boolean =>

@@ -4,8 +4,11 @@
 
 import { isDeepStrictEqual, types } from 'node:util'
 import type { StandardSchemaV1 } from '@standard-schema/spec'
+import { encode } from '../../../checkpoint/records/codec.ts'
 import { weigh } from '../../../checkpoint/records/pieces.ts'
 import { REFERENT } from '../../../checkpoint/records/reference.ts'
+import { CULPRITS, type Culprits } from '../../actors/activation/culprits.ts'
+import { runAppCodeInRequest } from '../../actors/call/app-code.ts'
 import {
   type CallSession,
   type InternalOptions,
@@ -13,6 +16,7 @@ import {
   SESSION,
 } from '../../actors/call/internal-options.ts'
 import { MAX_NAME } from '../../actors/call/target.ts'
+import { GATEWAY } from '../../actors/type/reserved.ts'
 import { describeType, type TypeInfo } from '../../actors/type/type-info.ts'
 import { asRelay } from '../../actors/watch/reader.ts'
 import { BadInputError, NotFoundError, TooLargeError } from '../../api/errors.ts'
@@ -138,7 +142,10 @@ export class Guard {
   /** `before`: the login of a connection that is renewed. Its watches have that user as an argument, so no other will do. */
   async identify(request: Request, before?: Login): Promise<Login> {
     const { version } = this.#rechecks
-    const given = (await this.settings.user(request, this.node)) as
+    const credentials = ['authorization', 'cookie'].map((name) => request.headers.get(name))
+    const ask = async () => this.settings.user(request, this.node)
+    // Without credentials, nothing tells one client from another, and all of them would be refused.
+    const given = (await (credentials.some(Boolean) ? this.#runCallback('user', credentials, ask) : ask())) as
       | (GatewayUser & { loginExpiresAt?: unknown; budgetGroup?: unknown })
       | null
       | undefined
@@ -277,10 +284,34 @@ export class Guard {
       await this.identify(login.request, login)
       permission = await this.#allow(login.user, wish)
     }
-    const { exposed, method } = wish
-    const query =
-      exposed instanceof ServedList ? await exposed.queryFor(login.user, method!, args) : undefined
+    const query = await this.#queryFor(login.user, wish, args)
     return { ...asked, ...permission, query, args, bytes, version }
+  }
+
+  /**
+   * Runs a callback of the app, unless it has ended another peer with the same `input` [culprit-ends-one-host]. A client repeats
+   * its request at the next gateway, so one slow regular expression in a schema would end them all.
+   */
+  #runCallback<Result>(method: string, input: readonly unknown[], code: () => Result): Result {
+    const origin = {
+      actor: GATEWAY,
+      method,
+      get args() {
+        return encode(input)
+      },
+    }
+    if ((Reflect.get(this.node, CULPRITS) as Culprits | undefined)?.holdsBack(origin))
+      throw new Error(
+        `the gateway's ${method} has ended another peer with this request, which is quarantined. Look for an endless loop or process.exit in it`,
+      )
+    return runAppCodeInRequest(origin, code)
+  }
+
+  /** Undefined unless the wish is for a list. */
+  #queryFor(user: GatewayUser, wish: Wish, args: readonly unknown[]): Promise<IndexQuery> | undefined {
+    const { exposed, method } = wish
+    if (!(exposed instanceof ServedList)) return undefined
+    return this.#runCallback('range', inputOf(user, wish), () => exposed.queryFor(user, method!, args))
   }
 
   #methodOf({ type, method }: Wish): Expected {
@@ -292,14 +323,16 @@ export class Guard {
   /** For a watch or a presence that lasts. Rejects if it has to end. */
   async allowAgain({ login: { user }, wish, args, query }: Admitted): Promise<void> {
     if (!(wish.exposed instanceof ServedList)) await this.#allow(user, wish)
-    else if (!isDeepStrictEqual(query, await wish.exposed.queryFor(user, wish.method!, args)))
+    else if (!isDeepStrictEqual(query, await this.#queryFor(user, wish, args)))
       throw new RequestRefused('UNAVAILABLE', 'The range of this list has changed. Ask again.')
   }
 
   /** Resolves with whether the permission rests on the actor's existence. It may be deleted before the call arrives. */
   async #allow(user: GatewayUser, wish: Wish): Promise<{ readonly mustExist: boolean }> {
-    if (wish.exposed instanceof ServedList) return { mustExist: false } // Its range decides.
-    const { verdict, exists = false } = await this.#verdict(user, wish, wish.exposed)
+    const { exposed } = wish
+    if (exposed instanceof ServedList) return { mustExist: false } // Its range decides.
+    const ask = () => this.#verdict(user, wish, exposed)
+    const { verdict, exists = false } = await this.#runCallback('allow', inputOf(user, wish), ask)
     if (verdict !== true) throw forbidden()
     return { mustExist: exists }
   }
@@ -336,9 +369,10 @@ export class Guard {
 
   /** What the schemas make of a client's arguments, with the user in its places. The value of a presence is one argument. */
   async argumentsOf(
-    { login: { user }, budget, wish: { kind, schemas }, encoding }: Asked,
+    { login: { user }, budget, wish, encoding }: Asked,
     body: string,
   ): Promise<Pick<Admitted, 'args' | 'bytes'>> {
+    const { kind, schemas } = wish
     const { value, bytes } = budget.callMs.time(() =>
       decodeValue(body, encoding, this.settings.limits.maxMessageBytes),
     )
@@ -350,7 +384,10 @@ export class Guard {
     for (const schema of schemas) {
       if (schema === USER) args.push(user)
       else {
-        const result = await budget.callMs.time(() => schema['~standard'].validate(given[at]))
+        const validate = () => schema['~standard'].validate(given[at])
+        const result = await budget.callMs.time(() =>
+          this.#runCallback('schema', [...inputOf(user, wish), body], validate),
+        )
         if (result.issues) throw invalid(at, result.issues)
         args.push(result.value)
         at++
@@ -453,6 +490,8 @@ export class Guard {
     }
   }
 }
+
+const inputOf = ({ id }: GatewayUser, { type, name, method }: Wish) => [id, type, name, method]
 
 const typeOfList = (name: string): string => `${LISTS}/${name}`
 
