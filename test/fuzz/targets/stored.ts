@@ -12,8 +12,9 @@ import { BackupFile } from '../../../checkpoint/archive/backup-file.ts'
 import { Catalog } from '../../../checkpoint/archive/catalog.ts'
 import { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import { MemoryObjects } from '../../../checkpoint/archive/object-store.ts'
-import { hashOf, PartStore } from '../../../checkpoint/archive/parts.ts'
+import { BadObject, hashOf, PartStore } from '../../../checkpoint/archive/parts.ts'
 import { emptyLog, LogUpload } from '../../../checkpoint/archive/stored-log.ts'
+import { FORMAT } from '../../../checkpoint/format.ts'
 import type { CallTableData } from '../../../checkpoint/records/call-table.ts'
 import {
   checkUser,
@@ -158,7 +159,6 @@ const blocks = [
 ]
 
 const cipher = new Cipher(new Uint8Array(32), (bytes) => new Uint8Array(bytes))
-const label = 'timelines/1'
 
 /** The Ed25519 key whose seed is all zeros. */
 const publicKey = Buffer.from('3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29', 'hex')
@@ -241,13 +241,19 @@ await new Catalog(archive).commit(
 )
 const manifest = encode((await archive.getValue(FIRST_MANIFEST, (value) => value)).value)
 
-/** Without a key, anybody can give a manifest the right hash. */
-async function readManifest(content: Uint8Array): Promise<unknown> {
-  const store = new PartStore(new MemoryObjects(), '', undefined)
-  const wrapped = Buffer.concat([Uint8Array.of(1), zstdCompressSync(content)])
-  await store.objects.put(FIRST_MANIFEST, Buffer.concat([hashOf(wrapped), wrapped]))
-  return reachOf(await Catalog.read(store))
+/** Anybody can give an object the right hash. */
+async function storeWith(part: Uint8Array, key?: Cipher): Promise<PartStore> {
+  const store = new PartStore(new MemoryObjects(), '', key)
+  const stored = Buffer.concat([Uint8Array.of(FORMAT), part])
+  await store.objects.put(FIRST_MANIFEST, Buffer.concat([hashOf(stored), stored]))
+  return store
 }
+
+const readManifest = async (content: Uint8Array): Promise<unknown> =>
+  reachOf(await Catalog.read(await storeWith(Buffer.concat([Uint8Array.of(1), zstdCompressSync(content)]))))
+await readManifest(manifest) // Throws if the target would refuse even its seed.
+
+const encrypted = new PartStore(new MemoryObjects(), '', cipher).wrap('value', 0, FIRST_MANIFEST)
 
 export const stored: Targets = {
   values: target({
@@ -278,11 +284,11 @@ export const stored: Targets = {
     check: checkValue,
   }),
   ciphertexts: target({
-    seeds: [cipher.encrypt(label, none)],
+    seeds: [encrypted],
     share: 10,
-    refusal: Error,
-    read: (bytes) => cipher.decrypt(label, bytes),
-    check: (_text, bytes) => deepStrictEqual(bytes, cipher.encrypt(label, none)),
+    refusal: BadObject,
+    read: async (bytes) => (await storeWith(bytes, cipher)).getValue(FIRST_MANIFEST, (value) => value),
+    check: (_value, bytes) => deepStrictEqual(Buffer.from(bytes), encrypted),
   }),
   proofs: target({
     seeds: proofs,
