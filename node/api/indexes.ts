@@ -276,7 +276,10 @@ export interface StatesOf {
 export interface ChangesOptions {
   /** The `cursor` of the last change that was handled. Without it, the feed begins with the states of all actors. */
   readonly after?: string | undefined
-  /** False: the feed ends when it has given all changes from before it began. Default true, but false in `this.context`. */
+  /**
+   * False: the feed ends when it has given all changes from before it began, each actor at most once. Default true, but false
+   * in `this.context`.
+   */
   readonly follow?: boolean | undefined
   /** Aborting it ends the feed with CALL_CANCELLED. */
   readonly signal?: AbortSignal | undefined

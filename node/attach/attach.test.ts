@@ -246,6 +246,27 @@ test('[step-down-loses-nothing]: a new release takes over, and all that the old 
   expect(await feed).toBe('MESH_UNAVAILABLE')
 })
 
+test('[finite-pass-keeps-cut]: a pass that the next release takes over ends where it would have', async () => {
+  class Next extends Purse {
+    added(): void {}
+  }
+  const { start } = await machine()
+  const old = await start()
+  const names = Array.from({ length: 20 }, (_, n) => `p${n}`).sort()
+  await Promise.all(names.map((name) => old.actor(Purse, name).add()))
+  const seen: string[] = []
+  let after: string | undefined
+  for await (const { name, cursor } of old.changes(Purse, { follow: false })) {
+    after = cursor
+    if (seen.push(name) !== 3) continue
+    await Promise.all([name, 'later'].map((each) => old.actor(Purse, each).add()))
+    await start({ actors: { Purse: Next } })
+  }
+  const rest: string[] = []
+  for await (const { name } of old.changes(Purse, { after, follow: false })) rest.push(name)
+  expect([holds(old), seen.toSorted(), rest.sort()]).toEqual([false, names, ['later', seen[2]]])
+})
+
 test('after a migration, the old release reads states in its own shape', async () => {
   type State = Purse['state']
   class InCents extends Purse {

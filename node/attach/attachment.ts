@@ -86,9 +86,13 @@ export class Attachment {
         const [own, version] = typeAt(runtime, type, true)
         return queries.readStates(own, names, options, version)
       },
-      changes: async ({ type, ...from }, options, { back }) => {
+      changes: async ({ type, end, ...from }, options, { back }) => {
         const [own, version] = typeAt(runtime, type, true)
-        for await (const change of queries.changes(own, { ...from, ...options }, version)) await back(change)
+        const pass = { end }
+        for await (const change of queries.changes(own, { ...from, ...options }, version, pass)) {
+          await back([change, end ? undefined : pass.end])
+          end = pass.end
+        }
       },
       transaction: (_, options, asked) => this.#transaction(options, asked),
       commit: (commit, { timeoutMs = commit.timeoutMs }) =>

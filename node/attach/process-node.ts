@@ -15,7 +15,7 @@ import { checkedAddress } from '../actors/archive/archive-reader.ts'
 import { noteBypass } from '../actors/call/bypass.ts'
 import { about } from '../actors/call/call-errors.ts'
 import { encodedWithin, throwHere } from '../actors/call/client.ts'
-import { feedLoops, type OpenFeed } from '../actors/call/feed-loops.ts'
+import { feedLoops, type OpenFeed, onceEach } from '../actors/call/feed-loops.ts'
 import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../actors/call/index-ref.ts'
 import { checkedOptions, makeRef } from '../actors/call/ref.ts'
 import { currentScope, refuseLateCall } from '../actors/call/scope.ts'
@@ -25,6 +25,7 @@ import { KeyValue } from '../actors/kv/kv.ts'
 import { typeOfError } from '../actors/messages/error-type.ts'
 import type { Selection } from '../actors/messages/query-requests.ts'
 import { fromFrame } from '../actors/messages/remote-error.ts'
+import type { PassEnd } from '../actors/query/change-feed.ts'
 import { cursorOf } from '../actors/query/cursor.ts'
 import { RecheckLog } from '../actors/system/recheck-log.ts'
 import { KV_TYPE, refuseReserved } from '../actors/type/reserved.ts'
@@ -454,15 +455,17 @@ class ProcessNode {
     return feedLoops(type, options, (signal) => this.#feed(given, options, signal))
   }) as MeshNode['changes']
 
-  /** The holder reads on when the app asks for more. The next holder begins after the last change that has arrived. */
+  /** The holder reads on when the app asks for more. The next holder begins after the last change that has arrived [finite-pass-keeps-cut]. */
   #feed(given: Type, { after, follow }: ChangesOptions, signal: AbortSignal): ReturnType<OpenFeed> {
     const changes = new TransformStream<Change, Change>()
     const [writer, reader] = [changes.writable.getWriter(), changes.readable.getReader()]
+    let end: PassEnd | undefined
     const reading = this.#forwarder.ask({
       kind: 'changes',
       what: 'a feed',
-      body: (channel) => ({ type: this.#queried(given, channel), after, follow }),
-      back: (change) => {
+      body: (channel) => ({ type: this.#queried(given, channel), after, follow, end }),
+      back: ([change, itsEnd]) => {
+        end ??= itsEnd
         after = change.cursor
         return writer.write(change)
       },
@@ -473,7 +476,8 @@ class ProcessNode {
     const close = () => writer.close().catch(() => {})
     reading.then(close, close)
     signal.addEventListener('abort', () => void reader.cancel())
-    return async () => (await reader.read()).value ?? void (await reading)
+    const next = async () => (await reader.read()).value ?? void (await reading)
+    return follow === false ? onceEach(next) : next
   }
 
   #queried(given: Type, channel: Channel): Queried {

@@ -6,6 +6,7 @@ import type { Forwarded } from '../actors/call/forwarded.ts'
 import type { CallSession } from '../actors/call/internal-options.ts'
 import type { Selection } from '../actors/messages/query-requests.ts'
 import type { ErrorFrame } from '../actors/messages/remote-error.ts'
+import type { PassEnd } from '../actors/query/change-feed.ts'
 import type { Commit } from '../actors/transaction/app-transactions.ts'
 import type { ActorClass } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
@@ -152,7 +153,11 @@ export interface Requests {
   readonly select: [Indexed & { readonly selection: Selection | undefined }, never]
   readonly changedRows: [Indexed, never]
   readonly states: [{ readonly type: Queried; readonly names: readonly string[] }, never]
-  readonly changes: [{ readonly type: Queried } & Pick<ChangesOptions, 'after' | 'follow'>, Change]
+  /** The first change of a finite pass comes with the end of that pass. */
+  readonly changes: [
+    { readonly type: Queried; readonly end: PassEnd | undefined } & Pick<ChangesOptions, 'after' | 'follow'>,
+    readonly [Change, PassEnd | undefined],
+  ]
   /** Asks back for a run of the function, by its number, and for the commit. */
   readonly transaction: [undefined, number | Commit]
   readonly commit: [Commit, never]

@@ -1,5 +1,8 @@
 // The change feed that an app gets. Inside a method, a loop over it is like a call that the method makes: it begins when
 // the state that the method has seen is durable [output-gate], and it does not outlast the method.
+//
+// - [finite-pass-names-once] With `follow: false`, each name comes at most once, so that a loop can count or add up. A pass meets
+//   a name again if its actor was changed, copied or migrated meanwhile. All that is beyond the cut, and left to the next pass.
 
 import { parseActorKey } from '../../../mesh/ids.ts'
 import { CallCancelledError, MeshUnavailableError, StateError } from '../../api/errors.ts'
@@ -11,7 +14,9 @@ import { anySignal, unlessAborted } from './cancellation.ts'
 import { currentScope } from './scope.ts'
 
 /** Begins a reader, which lasts until the signal. Returns the function that gives its next change, or undefined at the end. */
-export type OpenFeed = (signal: AbortSignal) => () => Promise<Change | undefined>
+export type OpenFeed = (signal: AbortSignal) => NextChange
+
+type NextChange = () => Promise<Change | undefined>
 
 const OVER = { done: true, value: undefined } as const
 
@@ -19,6 +24,21 @@ const OVER = { done: true, value: undefined } as const
 export function feedLoops(type: string, options: ChangesOptions, open: OpenFeed): AsyncIterable<Change> {
   checkNames(options, { after: true, follow: true, signal: true }, 'options')
   return { [Symbol.asyncIterator]: () => loop(type, options, open) }
+}
+
+/** [finite-pass-names-once]. It reads ahead, so that the last change has the cursor of the end even if only repeats follow it. */
+export function onceEach(next: NextChange): NextChange {
+  const seen = new Set<string>()
+  let held: Change | undefined
+  return async () => {
+    for (;;) {
+      const [before, change] = [held, await next()]
+      const isRepeat = change !== undefined && seen.has(change.name)
+      held = isRepeat ? { ...before!, cursor: change.cursor } : change
+      if (change !== undefined) seen.add(change.name)
+      if (change === undefined || (before !== undefined && !isRepeat)) return before
+    }
+  }
 }
 
 function loop(type: string, options: ChangesOptions, open: OpenFeed): AsyncIterator<Change> {

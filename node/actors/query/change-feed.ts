@@ -19,6 +19,9 @@
 // - [feed-misses-nothing] After a pass, the reader has every change that was acknowledged before it began. A journal that
 //   no shard of the type needs is passed over, because its actors were copied before the cut. If one is retired during the
 //   pass, the pass fails, and the next one takes a new cut.
+// - [finite-pass-keeps-cut] A pass that is the only one of its reader goes on to the same cut after a failure, also at another
+//   peer. It reads retired journals from the copies that hosts retain. If none is left, it has to read on to a new cut. But its
+//   cursors stay within the first one, because its reader ignores a second state of a name [finite-pass-names-once].
 // - [feed-never-goes-back] Each state is the newest of an epoch that was the shard's present one during the pass.
 // - [copies-are-no-changes] A record that only repeats a state is left out, if a complete pass has covered that change.
 
@@ -32,6 +35,8 @@ import {
   type Mention,
   NAMES_PER_BATCH,
   SCAN,
+  type Scanned,
+  type ScanRequest,
   STATES,
   type StatesRequest,
   TAIL,
@@ -51,7 +56,7 @@ import {
   offsetOf,
   reachOf,
 } from './cursor.ts'
-import { decodeStates, type Latest, scan } from './feed-service.ts'
+import { decodeStates, type Latest, scan, scannedIn } from './feed-service.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
 
 /** Large states take long to load, so the time-out doubles after each miss, up to this. */
@@ -79,14 +84,21 @@ export interface PassOptions {
   readonly want: Wanted
   /** Also reads changes that a relaxed checkpoint has answered, but not written. */
   readonly flush?: boolean
+  /** [finite-pass-keeps-cut] */
+  readonly keepsCut?: boolean
 }
 
 /** What a pass has to read. */
-interface Goal {
+export interface PassEnd {
   readonly cut: Cut
-  /** By ascending ordinal, each with the block from which it has nothing of the type. */
-  readonly journals: readonly (readonly [JournalEntry, end: number])[]
+  /** By ascending ordinal, each with the block from which it has nothing of the type, and about its size up to there. */
+  readonly journals: readonly (readonly [key: LogKey, ordinal: number, end: number, bytes: number])[]
+}
+
+interface Goal extends PassEnd {
   readonly tails: ReadonlyMap<LogKey, Tail>
+  /** Of its sources. */
+  readonly id: string
 }
 
 /** The states that have come with the tails of a pass. Each goes at its actor's first record, so none follows a newer one. */
@@ -99,6 +111,10 @@ export class ChangeFeed {
   cursor: Cursor | undefined
   /** About how much of the logs is read, from 0 to 1. */
   progress = 0
+  /** That of a finite pass, once it has begun [finite-pass-keeps-cut]. */
+  end: PassEnd | undefined
+  /** The cursor of a finite pass when it had to give up its cut. */
+  #lastInCut: Cursor | undefined
   readonly #parts: QueryParts
   readonly #type: string
   /** The names whose state was newer than the record that led to it. The records in between bring nothing new. */
@@ -126,21 +142,18 @@ export class ChangeFeed {
   }
 
   /** One at a time. Throws CursorExpiredError, or another error after which the next pass goes on. */
-  async *pass({ want, flush = false }: PassOptions): AsyncGenerator<FeedBatch> {
-    const { mesh, reader } = this.#parts
-    const { id, ...goal } = await this.#goal({ want, flush })
+  async *pass(how: PassOptions): AsyncGenerator<FeedBatch> {
+    const { mesh } = this.#parts
+    const { want } = how
+    const goal = await (this.end && !this.#lastInCut ? this.#sameGoal(this.end) : this.#goal(how))
+    if (how.keepsCut) this.end ??= { cut: goal.cut, journals: goal.journals }
     const early = this.#statesIn(goal.tails)
-    for (const [{ key: journal, ordinal }, to] of goal.journals)
+    for (const [journal, ordinal, to] of goal.journals)
       for (let from = blockAt(reachOf(this.cursor!.read, ordinal)); from < to; ) {
-        const asked = { journal, type: this.#type, from, to }
-        const { mentions: recent } = goal.tails.get(journal)!
+        const recent = goal.tails.get(journal)?.mentions
         const scanned = recent
           ? { to, mentions: recent }
-          : await reader.fromCopy(
-              journal,
-              () => scan(this.#parts, asked),
-              (peer) => reader.ask(peer, SCAN, asked),
-            )
+          : await this.#scan({ journal, type: this.#type, from, to })
         if (!this.hasAllStates) await mesh.background.spend('backfill', (scanned.to - from) / 2)
         const mentions = scanned.mentions.filter((mention) => this.#isNew(ordinal, mention))
         yield* this.#batches(mentions, { cut: goal.cut, at: [ordinal, scanned.to] }, want, early)
@@ -151,8 +164,31 @@ export class ChangeFeed {
         }
         this.progress = progressOf(this.cursor.read, goal)
       }
-    this.cursor = { era: this.cursor!.era, known: goal.cut, read: goal.cut }
-    this.#passed = id
+    const { cut } = this.end ?? goal
+    this.cursor = { era: this.cursor!.era, known: cut, read: cut }
+    this.#passed = goal.id
+  }
+
+  async #scan(asked: ScanRequest): Promise<Scanned> {
+    const { mesh, reader, pastLogs } = this.#parts
+    const { journal, from, to } = asked
+    if (this.end === undefined || mesh.registry!.journals.has(journal))
+      return reader.fromCopy(
+        journal,
+        () => scan(this.#parts, asked),
+        (peer) => reader.ask(peer, SCAN, asked),
+      )
+    const blocks = await pastLogs.scan(journal, from, to) // [finite-pass-keeps-cut]
+    if (blocks.length > 0) return scannedIn(this.#parts, asked, blocks)
+    this.#lastInCut ??= this.cursor
+    throw new Error('a journal was retired, and no host has retained it')
+  }
+
+  async #sameGoal(end: PassEnd): Promise<Goal> {
+    const { mesh } = this.#parts
+    await mesh.catchUp(ANSWER_MS) // [feed-never-goes-back]
+    checkCursor(this.cursor!, mesh.registry!, this.#type, end.cut)
+    return { ...end, tails: new Map(), id: '' }
   }
 
   /** Resolves when another pass may bring something. */
@@ -254,7 +290,7 @@ export class ChangeFeed {
   }
 
   /** [feed-misses-nothing] */
-  async #goal(how: PassOptions): Promise<Goal & { readonly id: string }> {
+  async #goal(how: PassOptions): Promise<Goal> {
     const { mesh } = this.#parts
     // The sources rarely change, so their writers are asked while a quorum confirms them.
     const guess = mesh.registry && this.#sourcesNow()
@@ -277,17 +313,23 @@ export class ChangeFeed {
     const cut: Cut = [nextOrdinal, open.map((journal) => [journal.ordinal, reach(journal)])]
     if (this.cursor !== undefined) checkCursor(this.cursor, mesh.registry!, this.#type, cut)
     this.cursor ??= { era, known: NOTHING, read, first: cut }
-    return { id, cut, tails, journals: journals.map((journal) => [journal, tails.get(journal.key)!.ofType]) }
+    const toRead = journals.map(({ key, ordinal, coldSegment }) => {
+      const end = tails.get(key)!.ofType
+      return [key, ordinal, end, coldSegment?.bytes ?? end * BLOCK_BYTES] as const
+    })
+    return { id, cut, tails, journals: toRead }
   }
 
   async #tails(
     journals: readonly JournalEntry[],
-    { want, flush = false }: PassOptions,
+    { want, flush = false, keepsCut }: PassOptions,
   ): Promise<ReadonlyMap<LogKey, Tail>> {
     const { read, known } = this.cursor ?? {}
     const tailOf = ({ key: journal, boot, status, ordinal }: JournalEntry): Tail | Promise<Tail> => {
       if (status.kind !== 'open') return { length: status.length, ofType: status.length }
-      const from = this.hasAllStates ? blockAt(reachOf(read!, ordinal)) : Number.POSITIVE_INFINITY
+      // A state that comes with a tail may be older than the cut, and a finite pass cannot follow it with a newer one.
+      const from =
+        this.hasAllStates && !keepsCut ? blockAt(reachOf(read!, ordinal)) : Number.POSITIVE_INFINITY
       const changes = Number.isFinite(from) ? { from, known: known!, want } : undefined
       return this.#parts.requests.ask(boot, TAIL, { journal, type: this.#type, flush, changes }, ANSWER_MS)
     }
@@ -362,7 +404,7 @@ export class ChangeFeed {
           if (!latest || (isEarlier && !exists(latest))) return []
           // A deletion comes once more with its own record, because only a cursor after that outlasts the tombstone.
           if (exists(latest) && latest[0] === incarnation && latest[1] > sequence) ahead.push([actor, latest])
-          return [{ actor, latest, cursor: () => after(mention) }]
+          return [{ actor, latest, cursor: () => this.#lastInCut ?? after(mention) }]
         })
         const cursor = after(some.at(-1)!)
         yield { items, cursor }
@@ -388,8 +430,7 @@ function take(early: Early, mentions: readonly Mention[]): Map<ActorKey, Latest 
 
 function progressOf(read: Cut, { journals }: Goal): number {
   let [done, all] = [0, 0]
-  for (const [{ ordinal, coldSegment }, end] of journals) {
-    const bytes = coldSegment?.bytes ?? end * BLOCK_BYTES
+  for (const [, ordinal, end, bytes] of journals) {
     if (end > 0) done += bytes * Math.min(1, blockAt(reachOf(read, ordinal)) / end)
     all += bytes
   }

@@ -14,11 +14,11 @@ import {
 import type { Change, ChangesOptions } from '../../api/indexes.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
-import { feedLoops } from '../call/feed-loops.ts'
+import { feedLoops, onceEach } from '../call/feed-loops.ts'
 import { argumentsIn } from '../call/target.ts'
 import { NAMES_PER_BATCH, type Wanted } from '../messages/query-requests.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { ChangeFeed, type FeedItem } from './change-feed.ts'
+import { ChangeFeed, type FeedItem, type PassEnd } from './change-feed.ts'
 import { type Cursor, cursorOf, textOfCursor } from './cursor.ts'
 import { decodeState, whyStranded } from './feed-service.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
@@ -49,7 +49,7 @@ interface Reading {
 
 /** One reader of a feed, pass by pass. */
 export interface ChangeReader {
-  readonly feed: Pick<ChangeFeed, 'hasAllStates' | 'progress'>
+  readonly feed: Pick<ChangeFeed, 'hasAllStates' | 'progress' | 'end'>
   /** That after the last complete pass. */
   readonly cursor: string
   /** All changes from before it began, each with the cursor after it. */
@@ -60,11 +60,18 @@ export interface ChangeReader {
   changed(): Promise<void>
 }
 
+/** For a reader in an attached process, whose finite pass may have begun at another holder [finite-pass-keeps-cut]. */
+export interface RelayedPass {
+  /** Is set before the first change. If it is given, the options must have the cursor of the last change. */
+  end: PassEnd | undefined
+}
+
 /** Throws BadInputError. */
 export function changesOf(
   parts: QueryParts,
   followed: Followed,
   options: ChangesOptions,
+  relayed?: RelayedPass,
 ): AsyncIterable<Change> {
   const { type, info } = followed
   const { after, follow = true } = options
@@ -72,9 +79,12 @@ export function changesOf(
 
   async function* read(signal: AbortSignal): AsyncGenerator<Change, undefined> {
     const reader = readerOf(parts, followed, start)
+    reader.feed.end = relayed?.end
     for (let flush = true; !signal.aborted; flush = false) {
-      for await (const { change, cursor } of reader.pass({ follow, flush, signal }))
+      for await (const { change, cursor } of reader.pass({ follow, flush, signal })) {
+        if (relayed) relayed.end = reader.feed.end
         yield { ...change, cursor }
+      }
       if (info === undefined) checkKnown(parts, type)
       if (!follow) return
       await Promise.all([parts.readers.waiting(reader.changed()), sleep(parts.clock, PACE_MS)])
@@ -83,7 +93,8 @@ export function changesOf(
 
   return feedLoops(type, options, (signal) => {
     const changes = read(signal)
-    return async () => (await parts.readers.reading(changes.next())).value
+    const next = async () => (await parts.readers.reading(changes.next())).value
+    return follow || relayed ? next : onceEach(next)
   })
 }
 
@@ -97,8 +108,8 @@ export function readerOf(
   const own = isUntyped ? undefined : info
   const want: Wanted = { kind: 'states', version: own?.version }
 
-  async function* usableItems(flush: boolean): AsyncGenerator<readonly FeedItem[]> {
-    for await (const { items } of feed.pass({ want, flush })) {
+  async function* usableItems({ flush, follow }: Reading): AsyncGenerator<readonly FeedItem[]> {
+    for await (const { items } of feed.pass({ want, flush, keepsCut: !follow })) {
       const usable: FeedItem[] = []
       for (const item of items) if (await isUsable(parts, own, item)) usable.push(item)
       const skipped = items.find((item) => !usable.includes(item))
@@ -134,10 +145,12 @@ export function readerOf(
     },
     changed: () => feed.changed(),
     async *pass(how) {
-      // The last item of a pass gets its final cursor, with which compaction causes no repeats.
+      // The last item of a pass gets its final cursor, with which compaction causes no repeats. In a finite pass, that
+      // item comes a second time, and `onceEach` joins the two.
       let held: FeedItem | undefined
-      for await (const item of wholePass(parts, type, how, usableItems)) {
-        if (held) yield { ...changeOf(held), cursor: textOfCursor(held.cursor()) }
+      for await (const item of wholePass(parts, type, how, () => usableItems(how))) {
+        const due = how.follow ? held : item
+        if (due) yield { ...changeOf(due), cursor: textOfCursor(due.cursor()) }
         held = item
       }
       if (held) yield { ...changeOf(held), cursor: this.cursor }
@@ -203,8 +216,8 @@ export function isUsable(
 async function* wholePass(
   parts: QueryParts,
   type: string,
-  { follow, flush, signal }: Reading,
-  pass: (flush: boolean) => AsyncIterable<readonly FeedItem[]>,
+  { follow, signal }: Reading,
+  pass: () => AsyncIterable<readonly FeedItem[]>,
 ): AsyncGenerator<FeedItem> {
   const { clock, logger } = parts
   const pause = new Backoff(...RETRY_MS)
@@ -212,7 +225,7 @@ async function* wholePass(
     signal.throwIfAborted()
     checkReader(parts, 'reading changes')
     try {
-      for await (const items of pass(flush)) {
+      for await (const items of pass()) {
         yield* items
         failedAt = undefined
         pause.reset()

@@ -125,15 +125,22 @@ export const whyStranded = ({ mesh }: QueryParts, { key, owner }: ShardEntry): s
   owner === null && !isHashed(key) ? mesh.whyNoOwner(key) : ''
 
 /** Undefined if this store lacks the blocks. */
-export async function scan(
-  { mesh, store }: QueryParts,
-  { journal, type, from, to }: ScanRequest,
-): Promise<Scanned | undefined> {
-  const blocks = await store.read(journal, from, Math.min(to, from + SCAN_BLOCKS), SCAN_BYTES)
+export async function scan(parts: QueryParts, asked: ScanRequest): Promise<Scanned | undefined> {
+  const { journal, from, to } = asked
+  const blocks = await parts.store.read(journal, from, Math.min(to, from + SCAN_BLOCKS), SCAN_BYTES)
+  return blocks.length === 0 ? undefined : scannedIn(parts, asked, blocks)
+}
+
+/** `blocks`: the first of those that were asked for. */
+export function scannedIn(
+  { mesh }: QueryParts,
+  { type, from }: ScanRequest,
+  blocks: readonly Uint8Array[],
+): Scanned {
   const headers = blocks.map(readHeader)
   mesh.stamps.witness(headers.at(-1)?.[0]?.at ?? 0) // [stamps-follow-causes]
   const mentions = lastOfEach(headers.flatMap((header, n) => mentionsIn(type, from + n, header)))
-  return blocks.length === 0 ? undefined : { to: from + blocks.length, mentions }
+  return { to: from + blocks.length, mentions }
 }
 
 /** The part of a request that is loaded at one time. */

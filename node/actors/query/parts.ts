@@ -6,11 +6,13 @@ import type { Elsewhere } from '../activation/elsewhere.ts'
 import type { ActorTurns } from '../activation/turns.ts'
 import type { CallServices } from '../call/call-services.ts'
 import type { Hosting, PeerParts } from '../host/hosting.ts'
+import type { PastLogs } from '../storage/past/past-logs.ts'
 import type { BootRequests } from './boot-requests.ts'
 import type { Readers } from './readers.ts'
 
 export interface QueryParts extends PeerParts, Pick<CallServices, 'closed' | 'checkOpen'> {
   readonly store: LogStore
+  readonly pastLogs: PastLogs
   readonly hosting: () => Hosting
   readonly requests: BootRequests
   readonly readers: Readers

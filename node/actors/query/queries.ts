@@ -16,7 +16,7 @@ import { queriedIndex, queriedType } from '../call/index-ref.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Following, Relay } from '../watch/reader.ts'
 import { BootRequests } from './boot-requests.ts'
-import { type ChangeReader, changesOf, type Followed, readerOf } from './changes.ts'
+import { type ChangeReader, changesOf, type Followed, type RelayedPass, readerOf } from './changes.ts'
 import { cursorOf } from './cursor.ts'
 import { FeedService } from './feed-service.ts'
 import { IndexClient } from './index-client.ts'
@@ -82,8 +82,13 @@ export class Queries {
   }
 
   /** Throws BadInputError. */
-  changes(given: string | ActorClass, options: ChangesOptions = {}, version?: number): AsyncIterable<Change> {
-    return changesOf(this.#parts, inVersion(this.#followed(given), version), options)
+  changes(
+    given: string | ActorClass,
+    options: ChangesOptions = {},
+    version?: number,
+    relayed?: RelayedPass,
+  ): AsyncIterable<Change> {
+    return changesOf(this.#parts, inVersion(this.#followed(given), version), options, relayed)
   }
 
   async readStates(

@@ -1,0 +1,92 @@
+// A pass over the change feed with `follow: false`, while the mesh changes under it.
+
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { PastLogs } from '../../node/actors/storage/past/past-logs.ts'
+import { Actor } from '../../node/api/actor.ts'
+import type { Change } from '../../node/api/indexes.ts'
+import { createTestMesh, type TestMesh } from './index.ts'
+
+class Account extends Actor {
+  override state = { cents: 0 }
+  set(cents: number): void {
+    this.state.cents = cents
+  }
+}
+
+class Migrated extends Account {
+  static readonly version = 1
+  static migrate = (state: Account['state']) => state
+}
+
+const NAMES = Array.from({ length: 40 }, (_, n) => `a${n}`).sort()
+
+const setAll = (mesh: TestMesh, names: readonly string[], cents: number) =>
+  Promise.all(names.map((name) => mesh.node.call('Account', name, 'set', [cents])))
+
+/** One pass. `meanwhile` runs after its fifth change. */
+async function pass(mesh: TestMesh, after?: string, meanwhile?: () => Promise<void>) {
+  const changes: Change[] = []
+  for await (const change of mesh.node.changes('Account', { after, follow: false }))
+    if (changes.push(change) === 5) await meanwhile?.()
+  return { changes, names: changes.map(({ name }) => name).sort(), cursor: changes.at(-1)?.cursor }
+}
+
+/** The accounts have records in the journals of several hosts. */
+async function stage(): Promise<TestMesh> {
+  const mesh = await createTestMesh({ peers: 3, actors: { Account }, log: () => {} })
+  onTestFinished(() => mesh.close())
+  for (const name of NAMES) await setAll(mesh, [name], 1)
+  return mesh
+}
+
+describe('[finite-pass-keeps-cut], [finite-pass-names-once]', () => {
+  const FAULTS = {
+    'a deployment': (mesh: TestMesh) => mesh.deploy(),
+    'a migration': (mesh: TestMesh) => mesh.deploy({ actors: { Account: Migrated } }),
+    async crashes(mesh: TestMesh) {
+      for (const peer of mesh.peers) {
+        await mesh.crash(peer)
+        await mesh.restart(peer)
+      }
+    },
+  }
+
+  test.each(Object.entries(FAULTS))(
+    'through %s, no actor comes twice, and no later one',
+    async (_, fault) => {
+      const mesh = await stage()
+      const { names, cursor } = await pass(mesh, undefined, async () => {
+        await setAll(mesh, ['later'], 1)
+        await fault(mesh)
+        await mesh.advance('10 seconds')
+      })
+      expect(names).toEqual(NAMES)
+      expect((await pass(mesh, cursor)).names).toContain('later')
+    },
+  )
+
+  test.each([true, false])(
+    'the next pass has what has changed meanwhile. Retained logs: %s',
+    async (isRetained) => {
+      const mesh = await stage()
+      const scan = vi.spyOn(PastLogs.prototype, 'scan')
+      onTestFinished(() => scan.mockRestore())
+      if (!isRetained) scan.mockResolvedValue([])
+      const first = await pass(mesh, undefined, async () => {
+        await setAll(mesh, NAMES, 2)
+        await mesh.deploy()
+        await mesh.advance('10 seconds')
+      })
+      expect(first.names).toEqual(NAMES)
+      // A reader may have stopped at any of its cursors.
+      for (const n of [4, 20, NAMES.length - 1]) {
+        const given = [
+          ...first.changes.slice(0, n + 1),
+          ...(await pass(mesh, first.changes[n]!.cursor)).changes,
+        ]
+        const copy = new Map(given.map(({ name, state }) => [name, state]))
+        expect([...copy.values()]).toEqual(NAMES.map(() => ({ cents: 2 })))
+      }
+    },
+  )
+})
