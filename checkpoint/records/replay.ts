@@ -59,6 +59,22 @@ export interface Replayed extends Stored, Pick<Tags, 'absence' | 'endedAt' | 'ch
   readonly chain: Chain
 }
 
+/** Applies the prepared change of an actor that was replayed, and writes nothing. `actor` must not be used afterwards. */
+export function asCommitted<Actor extends Pick<Replayed, 'state' | 'taskQueue' | 'absence'>>(
+  actor: Actor,
+  makeRef: MakeRef,
+): Actor {
+  const { patches, tasks } = actor.taskQueue.prepared!
+  const patch = patches && decodePatch(patches, makeRef)
+  for (const task of tasks) actor.taskQueue.apply(task)
+  const end = tasks.find(([kind]) => kind === 'deleted')
+  return {
+    ...actor,
+    state: patch === undefined ? actor.state : (patched(actor.state, patch) as object),
+    absence: end && (end[1] ? 'stopping' : 'deleting'),
+  }
+}
+
 /** The work of a small delta, expressed in bytes of a large one. */
 const DELTA_WORK = 1024
 

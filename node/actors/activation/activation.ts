@@ -206,7 +206,8 @@ export class Activation {
 
   /** A slow load or start is no reason to overtake: a call that came before a deletion would create the actor anew. */
   get #cannotStart(): boolean {
-    return this.log.isLoaded && this.jobs.problem !== '' && this.#life.phase !== 'resolving'
+    const { phase } = this.#life
+    return this.log.isLoaded && this.jobs.problem !== '' && phase !== 'resolving' && phase !== 'ending'
   }
 
   /** An admin call in the mailbox has its turn. */
@@ -525,8 +526,11 @@ export class Activation {
     }
     // Another owner may have created or restarted the actor by now [durable-before-output].
     if (answers.size > 0) await log.confirmed()
-    if (log.now?.taskQueue.decisions.length) await this.#outcomes.delivered() // One of them may be a repeat.
-    for (const [job, answer] of answers) jobs.answer(job, answer)
+    for (const [job, answer] of answers)
+      // A result may be that of a transaction whose participant has no host. Other calls, such as a restart, must not wait for it.
+      if (answer.kind === 'result' && log.now?.taskQueue.decisions.length)
+        void this.#outcomes.delivered().then(() => jobs.answer(job, answer))
+      else jobs.answer(job, answer)
   }
 
   /** A transaction that has found no actor checks that again when it commits. */
@@ -609,7 +613,14 @@ export class Activation {
     const { entry, log } = this
     const { taskQueue, absence, endedAt } = log.now!
     this.#tellWakers()
-    if (taskQueue.hasCommits) await this.#outcomes.delivered() // [decision-stays-until-applied]
+    if (taskQueue.hasCommits) {
+      const others = taskQueue.decisions.flatMap(({ participants }) => participants).join(', ')
+      this.jobs.report(
+        `its deletion waits until ${others} can store a transaction. If their class is gone, start a host with it, or delete their type`,
+      )
+      await this.#outcomes.delivered() // [decision-stays-until-applied]
+      this.jobs.report('')
+    }
     signal.throwIfAborted()
     this.jobs.hook = services.waits(entry.key)
     await deliverLastSends(entry, log.now!, services.taskQueue, this.jobs.hook, signal)

@@ -1,10 +1,14 @@
 // The second phase of a commit, at one actor (transaction/coordinator.ts). A primary tells its participants of its decisions,
 // and a prepared participant that hears nothing asks. Both need only the log. So a transaction ends although an actor
-// cannot start, for example because a new release cannot use its state.
+// cannot start, for example because a new release cannot use its state. If the primary has no host at all, as after the rollback
+// of the release that brought its class, the participant reads the primary's log itself.
 //
 // - [commit-after-decision] Nobody hears of a decision before its record is durable.
 // - [abort-is-presumed] A primary that has neither the decision nor the open branch says that the attempt was aborted.
 //   It first makes sure that it is still the owner: its successor may have committed.
+// - [ownerless-log-is-final] The log of a primary without an owner says the outcome, if the registry was read after the
+//   prepare. The attempt's lock has then ended with the last owner, whose records all lie within the shard's segments. An
+//   older registry may be from before the owner that has committed.
 // - [decision-stays-until-applied] A decision is forgotten only when all participants have applied it durably. Until then,
 //   its call is not answered, and its actor neither sleeps nor gets a tombstone.
 // - [prepared-keys-hold-index] Indexes and feeds wait for a prepared actor that changes rows of an index. So a claim needs no
@@ -12,12 +16,13 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
-import type { Decision } from '../../../checkpoint/records/task-queue.ts'
+import type { Decision, PreparedEntry } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { outside } from '../../api/running-call.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { type Answer, type CallFrame, errorAnswer } from '../messages/frames.ts'
 import { NO, type Step, step, type Vote, YES } from '../messages/transaction-frames.ts'
+import { newestOf, restore } from '../storage/read/restore.ts'
 import { VOTING_MS } from '../transaction/limits.ts'
 import type { ActivationLog } from './activation-log.ts'
 import type { Branch } from './branch.ts'
@@ -33,6 +38,23 @@ const FORGET_MS = 1000
 
 /** Changes whenever the name gets another actor, or loses it. */
 export const absenceOf = (log: ActorLog | undefined): string => `${log?.incarnation ?? 0} ${log?.absence}`
+
+/** What has become of the attempt. Rejects if neither its primary nor the primary's log can be reached. */
+export async function outcomeOf(services: HostServices, { primary, attempt }: PreparedEntry): Promise<Vote> {
+  const { mesh, reader, coordinator } = services
+  if (mesh.registry!.shards.of(primary)?.owner === null) {
+    await mesh.catchUp(VOTING_MS) // [ownerless-log-is-final]
+    const shard = mesh.registry!.shards.of(primary)
+    if (shard?.owner === null) {
+      const newest = await newestOf(reader, primary, shard.segments, shard)
+      return outcomeIn(newest && (await restore(services, primary, newest)), attempt)
+    }
+  }
+  return coordinator.steps.ask(primary, { kind: 'outcome', attempt }, VOTING_MS)
+}
+
+const outcomeIn = (primary: Pick<ActorLog, 'taskQueue'> | undefined, attempt: string): Vote =>
+  primary?.taskQueue.decisions.some((each) => each.attempt === attempt) ? YES : NO
 
 export interface OutcomesOwner {
   readonly log: ActivationLog
@@ -77,9 +99,9 @@ export class Outcomes {
     const taskQueue = log.now?.taskQueue
     if (kind === 'outcome') {
       if (branch !== undefined) return { is: 'open' }
-      const isDecided = taskQueue?.decisions.some((each) => each.attempt === attempt)
+      const outcome = outcomeIn(log.now, attempt)
       await log.confirmed() // [commit-after-decision], [abort-is-presumed]
-      return isDecided ? YES : NO
+      return outcome
     }
     if (kind === 'commit' || kind === 'abort' || kind === 'unlock') {
       const isPrepared = kind !== 'unlock' && taskQueue?.prepared?.attempt === attempt
@@ -102,12 +124,11 @@ export class Outcomes {
     const prepared = this.#owner.log.now?.taskQueue.prepared
     if (prepared === undefined) return Promise.resolve()
     if (this.#doubt !== undefined) return this.#doubt.promise
-    const { clock, coordinator } = this.#services
+    const { clock } = this.#services
     const doubt: Doubt = Promise.withResolvers<void>()
     const pause = new Backoff(ASK_FIRST_MS, ASK_MOST_MS)
     const ask = async (): Promise<void> => {
-      const asked = { kind: 'outcome', attempt: prepared.attempt } as const
-      const vote = await coordinator.steps.ask(prepared.primary, asked, VOTING_MS).catch(() => undefined)
+      const vote = await outcomeOf(this.#services, prepared).catch(() => undefined)
       if (this.#doubt !== doubt) return
       if (this.#isOver) doubt.reject(new Error(`${this.#owner.log.entry.key} is moving`))
       else if (vote !== undefined && vote.is !== 'open') this.#resolve(vote.is === 'yes')

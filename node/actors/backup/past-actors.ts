@@ -8,10 +8,9 @@
 
 import { inParallel } from '../../../checkpoint/archive/in-parallel.ts'
 import type { NameBlocks, NameSpan, StoredLog } from '../../../checkpoint/archive/stored-log.ts'
-import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import { headerOf } from '../../../checkpoint/records/journal-inventory.ts'
-import { patched } from '../../../checkpoint/records/patches.ts'
 import { blockOf } from '../../../checkpoint/records/records.ts'
+import { asCommitted } from '../../../checkpoint/records/replay.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, compareIds, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { shardsOfType } from '../../../mesh/registry/migrations.ts'
@@ -163,7 +162,7 @@ export class PastActors {
       if (decider instanceof Error)
         found.set(actor, new Error(`it was in a transaction of ${primary}: ${decider.message}`))
       else if (decider?.taskQueue.decisions.some((each) => each.attempt === attempt))
-        found.set(actor, this.#committed(its)) // [prepared-follows-primary]
+        found.set(actor, asCommitted(its, this.#parts.makeRef)) // [prepared-follows-primary]
     }
     return found
   }
@@ -175,18 +174,6 @@ export class PastActors {
       return value ? [value] : []
     }
     return (await inParallel([...new Set(actors)], AT_ONCE, locate)).flat()
-  }
-
-  #committed(actor: PastActor): PastActor {
-    const { patches, tasks } = actor.taskQueue.prepared!
-    const patch = patches && decodePatch(patches, this.#parts.makeRef)
-    for (const task of tasks) actor.taskQueue.apply(task)
-    const end = tasks.find(([kind]) => kind === 'deleted')
-    return {
-      ...actor,
-      state: patch === undefined ? actor.state : (patched(actor.state, patch) as object),
-      absence: end && (end[1] ? 'stopping' : 'deleting'),
-    }
   }
 
   #journal(key: LogKey): PastJournal {

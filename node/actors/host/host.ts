@@ -4,6 +4,7 @@
 // [fence-late-messages].
 
 import { isEnding, isKept, isTaken, isTombstone } from '../../../checkpoint/records/records.ts'
+import { asCommitted, type Replayed } from '../../../checkpoint/records/replay.ts'
 import type { PreparedEntry } from '../../../checkpoint/records/task-queue.ts'
 import { tryRead } from '../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
@@ -22,6 +23,7 @@ import { type Activity, type ActivityDetails, IDLE } from '../activation/activit
 import { standingOf } from '../activation/callers.ts'
 import type { Conversion } from '../activation/converter.ts'
 import type { Jobs } from '../activation/jobs.ts'
+import { outcomeOf } from '../activation/outcomes.ts'
 import { START, workOf } from '../activation/poison-checks.ts'
 import {
   callerGone,
@@ -44,6 +46,7 @@ import { Uses } from '../storage/compaction/uses.ts'
 import { Inspector } from '../storage/erasure/inspector.ts'
 import { ALARM_LATE_MS } from '../task-queue/limits.ts'
 import type { StepPlaces } from '../task-queue/places.ts'
+import { VOTING_MS } from '../transaction/limits.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { entryIn, isStandIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
@@ -340,6 +343,21 @@ export class Host {
     const branch = this.#activations.get(key)?.branch
     const go = () => this.withResolved(key, () => true, work)
     return branch?.isVoting ? branch.ended.then(go) : go() // A primary has no prepared entry.
+  }
+
+  /**
+   * For a prepared actor of a shard without an owner: what its log will have once an owner has ended the transaction. Rejects if
+   * the outcome cannot be known at present.
+   */
+  async afterOutcome({ key, epoch }: ShardEntry, stored: Replayed): Promise<Replayed> {
+    const { mesh, makeRef } = this.#init
+    const outcome = await outcomeOf(this.#init, stored.taskQueue.prepared!)
+    if (outcome.is === 'yes') return asCommitted(stored, makeRef)
+    // A new owner may have applied the change meanwhile, and the primary then forgets its decision [abort-is-presumed].
+    await mesh.catchUp(VOTING_MS)
+    const shard = mesh.registry!.shards.get(key)
+    if (outcome.is === 'no' && shard?.owner === null && shard.epoch === epoch) return stored
+    throw new Error(`waits for the end of a transaction in ${key}`)
   }
 
   member({ actor, epoch }: Name): Promise<Member | null> {

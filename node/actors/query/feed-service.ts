@@ -5,7 +5,7 @@
 
 import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { isTombstone, readHeader } from '../../../checkpoint/records/records.ts'
-import type { Stored } from '../../../checkpoint/records/replay.ts'
+import type { Replayed, Stored } from '../../../checkpoint/records/replay.ts'
 import {
   bytes,
   count,
@@ -281,18 +281,18 @@ export class FeedService {
     if (shard.owner !== null) return this.#withResident(key, asked, (resident) => this.#read(resident, asked))
     const newest = await newestOf(reader, key, shard.segments, shard)
     const isRead = asked.want.kind === 'read'
+    let resolved: Replayed | undefined
     if ((isRead || this.#isIndexed(key)) && newest !== undefined && newest.wakeAt === undefined) {
       const services = { reader, makeRef, slicing: this.#parts }
       const stored = await restore(services, key, newest)
       const { prepared } = stored.taskQueue
       if (prepared && (isRead || prepared.movesRows))
-        refuse(`knows no host that could end the transaction of ${key}`)
+        resolved = await this.#parts.hosting().host.afterOutcome(shard, stored)
     }
     const journal = newest?.segment.journal
-    return this.#read(
-      { key, shard, activation: undefined, last: newest, newest, journal, written: newest },
-      asked,
-    )
+    const last = resolved ? { ...newest!, absence: resolved.absence } : newest
+    const resident = { key, shard, activation: undefined, last, newest, journal, written: newest }
+    return this.#read(resident, asked, undefined, resolved)
   }
 
   #isIndexed(key: ActorKey): boolean {
@@ -312,7 +312,13 @@ export class FeedService {
       : host.withResident(key, work)
   }
 
-  async #read(resident: Resident, asked: Wave, conversion?: Conversion): Promise<Latest | null> {
+  /** `instead`: the state to show, if that is not the one in the actor's newest record. */
+  async #read(
+    resident: Resident,
+    asked: Wave,
+    conversion?: Conversion,
+    instead?: Stored & { readonly bytes: number },
+  ): Promise<Latest | null> {
     const { key, shard, last, written, activation } = resident
     const log = activation?.log.now
     if (last === undefined) return [0, 0]
@@ -328,8 +334,8 @@ export class FeedService {
       return isLeftOut(asked, key, sizeOf(cached)) ? null : [incarnation, sequence, addTo(asked, cached)]
     const services = { reader, makeRef, slicing: this.#parts }
     const load = () => restore(services, key, { ...written!, incarnation }, kind !== 'read')
-    const stored = absence ? undefined : (log ?? (await this.#loads.run(asked.expected, load)))
-    if (stored && !log && kind === 'read') reader.records.keepState(key, written!, stored)
+    const stored = absence ? undefined : (instead ?? log ?? (await this.#loads.run(asked.expected, load)))
+    if (stored && !log && !instead && kind === 'read') reader.records.keepState(key, written!, stored)
     if (stored !== undefined && conversion === undefined && this.#needsConversion(resident, stored, asked)) {
       // A new index would write every state again, and leave no room for the deletions that free the disk.
       if (asked.isBackground && mesh.quota.isExhausted) throw mesh.quota.error()

@@ -54,6 +54,8 @@ export class RuntimeMesh extends SimMesh {
   readonly nodes = new Map<PeerId, RuntimeNode>()
   /** The longest time that a message takes, in milliseconds. */
   latencyMs = 4
+  /** Those of the peers that start from now on. */
+  labels: Readonly<Record<string, string>> = {}
   readonly #given = new Map<PeerId, NodeInit & Pick<RuntimeInit, 'types'>>()
 
   constructor(seed = 1) {
@@ -66,6 +68,7 @@ export class RuntimeMesh extends SimMesh {
       onStart: (peer) => this.#started(peer),
       describe: (id) => ({
         types: this.node(id).runtime.types,
+        labels: this.labels,
       }),
       capabilities: (id) => this.node(id).runtime.capabilities,
     })
@@ -110,6 +113,11 @@ export class RuntimeMesh extends SimMesh {
     this.#given.set(peerId(name), { types, ...init })
     await this.restart(name)
     return this.node(name)
+  }
+
+  /** All peers have these classes from their next start on. */
+  release(types: RuntimeInit['types']): void {
+    for (const [id, given] of this.#given) this.#given.set(id, { ...given, types })
   }
 
   /** Starts peers as they were before their crash. Together, because a majority may be needed to admit any of them. */
