@@ -152,6 +152,7 @@ export const GRANTS = {
     claim: HOSTS,
     intents: HOSTS,
     consumer: HOSTS,
+    cut: HOSTS,
 
     // Backups and the archive.
     flush: HOSTS,

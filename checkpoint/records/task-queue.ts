@@ -151,6 +151,8 @@ export interface Decision {
   readonly sequence: number
   readonly attempt: string
   readonly participants: readonly ActorKey[]
+  /** The hybrid clock at the decision. All participants get it, so that a cut has the transaction at all or at none of them. */
+  readonly stamp: number
 }
 
 /** An actor's supervision state. */
@@ -209,7 +211,12 @@ export type TaskQueueChange =
   /** The actor ends with this record. */
   | readonly ['deleted', keepsName?: boolean]
 
-type DecisionLine = readonly [sequence: number, attempt: string, participants: readonly ActorKey[]]
+type DecisionLine = readonly [
+  sequence: number,
+  attempt: string,
+  participants: readonly ActorKey[],
+  stamp: number,
+]
 type CallLine = readonly [
   id: string,
   n: number,
@@ -310,7 +317,7 @@ const call = [
   optional(callId),
   optional(oneOf(true)),
 ]
-const decision = [count, name, list(name)]
+const decision = [count, name, list(name), count]
 const prepared = object<PreparedEntry>({
   attempt: name,
   primary: text<ActorKey>(),
@@ -426,7 +433,7 @@ export class TaskQueue {
     const isUsed = this.#last > 0 || this.alarmCount > 0 || workflows.length > 0 || this.#health
     if (!isUsed && !this.hasCommits) return undefined
     const decisions = this.#decisions.map(
-      ({ sequence, attempt, participants }) => [sequence, attempt, participants] as const,
+      ({ sequence, attempt, participants, stamp }) => [sequence, attempt, participants, stamp] as const,
     )
     const calls = [...this.calls()].map(
       ({ isInterrupted, id, n, key, method, args, until, seed, by, ofStep }) =>
@@ -620,8 +627,8 @@ export class TaskQueue {
         this.#prepared = undefined
         break
       case 'decided': {
-        const [, sequence, attempt, participants] = change
-        this.#decisions = [...this.#decisions, { sequence, attempt, participants }]
+        const [, sequence, attempt, participants, stamp] = change
+        this.#decisions = [...this.#decisions, { sequence, attempt, participants, stamp }]
         break
       }
       case 'delivered':

@@ -96,6 +96,7 @@ import {
   refuseReserved,
   TERMINATE,
 } from './type/reserved.ts'
+import { CUT } from './watch/cuts.ts'
 import { Inputs } from './watch/inputs.ts'
 import { beginPresence, checkedIdentity } from './watch/presence.ts'
 import { Reader } from './watch/reader.ts'
@@ -266,6 +267,7 @@ export class Runtime {
       send: (to, frame) => exchange.notify(to, frame),
     })
     mesh.answer(SLOT, (name) => this.#hosting.host.places.hinted(name))
+    mesh.answer(CUT, (asked) => this.#hosting.commits.cut(asked))
     mesh.answer(MEMBER, (name) => this.#hosting.host.member(name))
     const services: CallServices = {
       mesh,
@@ -784,13 +786,13 @@ export class Runtime {
       inputs: new Inputs({
         clock: this.#clock,
         followActor: (...followed) => this.#subscriptions.follow(...followed),
-        followIndex: ({ type, index, selection }, listener, relay) =>
-          this.queries.index(type, index).follow(selection, listener, relay),
-        followState: (actor, info, ...watcher) => {
+        followIndex: ({ type, index, selection, cut }, listener, relay) =>
+          this.queries.index(type, index).follow(selection, listener, relay, cut),
+        followState: ({ actor, info, cut }, ...watcher) => {
           const target = this.#target(typeOfActor(actor), nameOfActor(actor))
           const followChanges = (hear: Follower['hear']) =>
             this.#subscriptions.follow(target, CHANGES, hear, { onCost: undefined })
-          return this.queries.followState({ actor, info, followChanges }, ...watcher)
+          return this.queries.followState({ actor, info, cut, followChanges }, ...watcher)
         },
       }),
       culprits: this.culprits,

@@ -16,6 +16,10 @@ export interface Plan {
 }
 
 export type Seen = readonly (readonly [list: string, items: readonly string[]])[]
+export interface Viewed {
+  readonly lists: readonly (readonly string[])[]
+  readonly seats: readonly string[]
+}
 type Refs = (name: string) => AnyRef
 
 export const TOLD = 'told'
@@ -36,7 +40,7 @@ export async function callSteps(refs: Refs, plan: Plan, from: number): Promise<S
   return seen.flat()
 }
 
-export function typesOf(version: 0 | 1, isSlow: () => Promise<void>): ActorClasses {
+export function typesOf(version: 0 | 1, isSlow: () => Promise<void>, hasClerk: boolean): ActorClasses {
   const field = version === 0 ? 'items' : 'entries'
 
   class List extends Actor<Record<string, string[]>> {
@@ -114,5 +118,33 @@ export function typesOf(version: 0 | 1, isSlow: () => Promise<void>): ActorClass
     }
   }
 
-  return { List, Guest }
+  /** A primary that only some releases have. */
+  class Clerk extends Actor {
+    static readonly options = { transactions: ['run'] }
+    async run(plan: Plan): Promise<Seen> {
+      const seen = await callSteps((name) => this.context.actor('List', name), plan, 0)
+      if (plan.throws) throw new PublicError('REFUSED', 'as planned')
+      return seen
+    }
+  }
+
+  /** A live query with each kind of input. */
+  class View extends Actor {
+    static readonly options = { readOnly: ['all', 'items'] }
+    async all([called, nested, ...stored]: readonly string[]): Promise<Viewed> {
+      const { actor, index, states } = this.context
+      const { rows } = await index(Guest, 'seat').page()
+      const lists = [
+        await actor('List', called!)['read']!(),
+        await actor('View', 'inner')['items']!(nested),
+        ...(await states('List', stored)).map((state) => Object.values(state ?? {}).flat()),
+      ]
+      return { lists: lists as string[][], seats: rows.map(({ key }) => key as string) }
+    }
+    async items(list: string): Promise<unknown> {
+      return this.context.actor('List', list)['read']!()
+    }
+  }
+
+  return { List, Guest, View, ...(hasClerk && { Clerk }) }
 }

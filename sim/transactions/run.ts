@@ -1,6 +1,7 @@
 // Transactions beside plain calls, alarms, sends, a migration and a backup, under crashes, partitions and deployments. The
 // history has to be strictly serializable, and a restored backup has each transaction wholly or not at all.
 
+import type { PeerId } from '../../mesh/ids.ts'
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { ActorError, MeshError, PublicError } from '../../node/api/errors.ts'
 import type { Transaction } from '../../node/api/transactions.ts'
@@ -10,7 +11,7 @@ import { seededRandom } from '../../testnet/random.ts'
 import { AppRun, pick, STOPS, unless } from '../app-run.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import { isChained } from '../swarm/profile.ts'
-import { callSteps, type Plan, type Seen, TOLD, typesOf } from './app.ts'
+import { callSteps, type Plan, type Seen, TOLD, typesOf, type Viewed } from './app.ts'
 
 type Lists = ReadonlyMap<string, readonly string[]>
 
@@ -43,6 +44,7 @@ class TransactionsRun extends AppRun {
   readonly #migrates: boolean
   #ticks = 0
   #isWorking = true
+  #isRolledBack = false
 
   constructor(seed: number, trace: Shown['trace']) {
     const random = seededRandom(~seed)
@@ -66,7 +68,7 @@ class TransactionsRun extends AppRun {
         this.random() < 0.1 ? clock.setTimer(this.random() * 150, resolve) : resolve(),
       )
     this.#started.add(id)
-    return { types: typesOf(version, isSlow) }
+    return { types: typesOf(version, isSlow, !this.#isRolledBack) }
   }
 
   wrong(): readonly string[] {
@@ -84,6 +86,7 @@ class TransactionsRun extends AppRun {
     if (this.archive) await this.pause(3 * SKEW_MS)
     const working = Promise.all([this.#passSeats(), ...Array.from({ length: CLIENTS }, () => this.#work())])
     const backup = !this.archive && this.random() < 0.3 ? this.#backUpSoon() : undefined
+    void this.ask(this.#view)
     await Promise.all([this.#strike(), this.#takeArchiveAway(), working.finally(() => this.#endWork())])
     const restore = await backup
     await this.#check()
@@ -138,6 +141,10 @@ class TransactionsRun extends AppRun {
     for (let left = pick(random, [0, 1, 2, 2, 3]); left > 0 && this.#isWorking; left--) {
       await this.pause(random() * 600)
       const victim = pick(random, peers)
+      if (random() < 0.15) {
+        await this.#rollBack(victim)
+        continue
+      }
       if (random() < 0.7) {
         await this.stop(pick(random, STOPS), victim)
         continue
@@ -150,6 +157,34 @@ class TransactionsRun extends AppRun {
       mesh.network.heal()
     }
   }
+
+  /** The release without `Clerk` has to serve all lists, also those in a commit that a clerk has begun. */
+  async #rollBack(first: PeerId): Promise<void> {
+    this.count('rollback')
+    this.#isRolledBack = true
+    await this.stop('crash of all', first)
+    for (const list of LISTS) await this.call('List', list, 'nothing')
+    this.#isRolledBack = false
+    await this.stop('crash of all', first)
+  }
+
+  /** Each value of the live query has all transactions whole. Resolves with the first value after the work. */
+  readonly #view = (runtime: Runtime): Promise<void> =>
+    new Promise((resolve, reject) => {
+      const watch = runtime.ref('View', 'all').watch['all']!(LISTS)
+      watch.subscribe(({ value, error }) => {
+        if (error) return reject(error)
+        if (value === undefined) return
+        const { lists, seats } = value as Viewed
+        const isHalf = ({ id, appends }: Operation): boolean =>
+          new Set(appends.map((list) => lists[LISTS.indexOf(list)]!.includes(id))).size > 1
+        if (this.#operations.some(isHalf) || seats.join() !== SEATS.join())
+          this.#wrong.push(`a live query has shown ${JSON.stringify(value)}`)
+        if (this.#isWorking) return
+        watch.close()
+        resolve()
+      })
+    })
 
   async #work(): Promise<void> {
     const { random } = this
@@ -195,12 +230,13 @@ class TransactionsRun extends AppRun {
     // Without a key, it is tried only once.
     const options = kind === 'later' || this.random() < 0.6 ? { idempotencyKey: id } : undefined
     const [[action, first]] = steps as [Plan['steps'][0]]
+    const root = pick(this.random, ['List', 'Clerk'])
     const how = pick(this.random, ['alarm', 'send'])
     const request = async (runtime: Runtime): Promise<Seen> => {
       const call = (method: string, ...args: unknown[]) => runtime.call('List', first, method, args, options)
       if (kind === 'plain') return [[first, (await call(action, id)) as string[]]]
       if (kind === 'later') return call('later', plan, how).then(() => [])
-      if (kind === 'method') return (await call('run', plan)) as Seen
+      if (kind === 'method') return (await runtime.call(root, first, 'run', [plan], options)) as Seen
       return runtime.transactions.run(
         async (tx) => {
           const seen = await callSteps((name) => tx.actor('List', name), plan, 0)

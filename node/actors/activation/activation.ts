@@ -526,8 +526,8 @@ export class Activation {
     }
     // Another owner may have created or restarted the actor by now [durable-before-output].
     if (answers.size > 0) await log.confirmed()
+    // A result may be that of a transaction whose participant has no host. Other calls, such as a restart, must not wait for it.
     for (const [job, answer] of answers)
-      // A result may be that of a transaction whose participant has no host. Other calls, such as a restart, must not wait for it.
       if (answer.kind === 'result' && log.now?.taskQueue.decisions.length)
         void this.#outcomes.delivered().then(() => jobs.answer(job, answer))
       else jobs.answer(job, answer)

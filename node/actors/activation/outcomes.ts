@@ -53,8 +53,10 @@ export async function outcomeOf(services: HostServices, { primary, attempt }: Pr
   return coordinator.steps.ask(primary, { kind: 'outcome', attempt }, VOTING_MS)
 }
 
-const outcomeIn = (primary: Pick<ActorLog, 'taskQueue'> | undefined, attempt: string): Vote =>
-  primary?.taskQueue.decisions.some((each) => each.attempt === attempt) ? YES : NO
+function outcomeIn(primary: Pick<ActorLog, 'taskQueue'> | undefined, attempt: string): Vote {
+  const decision = primary?.taskQueue.decisions.find((each) => each.attempt === attempt)
+  return decision ? { ...YES, stamp: decision.stamp } : NO
+}
 
 export interface OutcomesOwner {
   readonly log: ActivationLog
@@ -105,7 +107,7 @@ export class Outcomes {
     }
     if (kind === 'commit' || kind === 'abort' || kind === 'unlock') {
       const isPrepared = kind !== 'unlock' && taskQueue?.prepared?.attempt === attempt
-      if (isPrepared) this.#resolve(kind === 'commit')
+      if (isPrepared) this.#resolve(asked.kind === 'commit' ? asked.stamp : undefined)
       else branch?.abortUnlessPrepared()
       // A deposed owner may never have seen the prepared entry [decision-stays-until-applied].
       if (kind === 'commit') await (isPrepared ? log.now!.whenDurable(log.now!.sequence) : log.confirmed())
@@ -131,7 +133,8 @@ export class Outcomes {
       const vote = await outcomeOf(this.#services, prepared).catch(() => undefined)
       if (this.#doubt !== doubt) return
       if (this.#isOver) doubt.reject(new Error(`${this.#owner.log.entry.key} is moving`))
-      else if (vote !== undefined && vote.is !== 'open') this.#resolve(vote.is === 'yes')
+      else if (vote !== undefined && vote.is !== 'open')
+        this.#resolve(vote.is === 'yes' ? (vote.stamp ?? 0) : undefined)
       else askIn(pause.next()) // [prepared-never-expires]
     }
     const askIn = (ms: number): void => {
@@ -143,10 +146,13 @@ export class Outcomes {
     return doubt.promise
   }
 
-  #resolve(isCommitted: boolean): void {
+  /** `stamp`: that of the decision. Undefined if the attempt was aborted. */
+  #resolve(stamp: number | undefined): void {
+    const isCommitted = stamp !== undefined
     const { branch } = this.#owner
     const log = this.#owner.log.now!
     const { patches, tasks, method } = log.taskQueue.prepared!
+    if (isCommitted) this.#services.commits.add(this.#owner.log.entry.key, stamp, branch && log)
     if (branch !== undefined) branch[isCommitted ? 'commit' : 'abort']()
     else if (!isCommitted) log.commit(undefined, undefined, [['resolved']], false, '#transaction abort')
     else {
@@ -180,10 +186,10 @@ export class Outcomes {
     await Promise.all(meant.map(({ sequence }) => this.#deliveries.get(sequence)))
   }
 
-  async #deliver(log: ActorLog, { sequence, attempt, participants }: Decision): Promise<void> {
+  async #deliver(log: ActorLog, { sequence, attempt, participants, stamp }: Decision): Promise<void> {
     const { clock, coordinator } = this.#services
     const tell = async (actor: ActorKey): Promise<void> => {
-      const asked = () => coordinator.steps.ask(actor, { kind: 'commit', attempt }, VOTING_MS)
+      const asked = () => coordinator.steps.ask(actor, { kind: 'commit', attempt, stamp }, VOTING_MS)
       for (const pause = new Backoff(ASK_FIRST_MS, ASK_MOST_MS); !(await asked().catch(() => false)); ) {
         await sleep(clock, pause.next())
         await log.whenDurable(sequence) // It rejects once the shard is gone.

@@ -19,6 +19,7 @@ import type { Coordinator } from '../transaction/coordinator.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { IndexInfo } from '../type/indexes.ts'
 import type { HostedWatches } from '../watch/hosted-watches.ts'
+import type { RecentCommits } from '../watch/recent-commits.ts'
 import type { Backlog } from './backlog.ts'
 import type { Drain } from './drain.ts'
 import type { Elsewhere } from './elsewhere.ts'
@@ -84,6 +85,7 @@ export interface HostServices {
   readonly poisonChecks: PoisonChecks
   readonly elsewhere: Elsewhere
   readonly watches: HostedWatches
+  readonly commits: RecentCommits
   /** For one run of a method or hook of that actor. */
   readonly waits: (actor: ActorKey) => Waits
   readonly events: RuntimeEvents

@@ -143,12 +143,14 @@ export class Transactions {
     }
     const { patches, tasks, method } = branch.changes
     const { writers } = voting
+    const stamp = services.mesh.stamps.read()
+    if (own.writes > 0) services.commits.add(entry.key, stamp, log)
     const decision: TaskQueueChange[] =
-      writers.length === 0 ? [] : [['decided', log.sequence + 1, branch.name, writers]]
+      writers.length === 0 ? [] : [['decided', log.sequence + 1, branch.name, writers, stamp]]
     if (log.taskQueue.prepared) decision.push(['resolved'])
     // [decision-is-one-record]
     execution.conclude(job, { result, patches, left: true }, [...decision, ...tasks], method)
-    if (branch.changes.movesRows) await log.whenDurable(log.sequence) // [lock-orders-queries]
+    if (branch.changes.movesRows) await services.commits.deciding(log.whenDurable(log.sequence)) // [lock-orders-queries]
     branch.end(true)
     return undefined
   }

@@ -7,14 +7,17 @@ import { StateError } from '../../api/errors.ts'
 import { RECORD } from '../../api/watch.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
+import { notFound } from '../call/call-errors.ts'
 import { ownScope } from '../call/scope.ts'
 import { type Done, ExecutorLost, type Outcome, type Version, versionOf } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { listsOf } from '../task-queue/task-queue-draft.ts'
+import { isStandIn } from '../type/actor-entry.ts'
 import { whyNoQuery } from '../type/type-info.ts'
 import type { Feed } from '../watch/feed.ts'
 import type { Reading } from '../watch/reading.ts'
+import type { AsOfCut } from '../watch/recent-commits.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { errorType, publishRun } from './measured.ts'
 import { type EndPoisonCheck, quarantinedError, workOf } from './poison-checks.ts'
@@ -61,9 +64,19 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
   const { entry, info, executor, log, services, spoil } = parts
   const { clock, mesh } = services
   const { method, args, trace } = feed
-  const base = { ...versionOf(log), sequence: log.sequence }
+  const asOf = stateFor(parts, reading.cut)
+  const base = { ...versionOf(asOf.image ?? log), sequence: log.sequence }
+  if (asOf.image?.absence && !info.hasStandIns) {
+    feed.threw(toFrame(notFound(entry.key, info.creates)), base.sequence, asOf.committed)
+    return true
+  }
   if (method === RECORD) {
-    feed.take({ result: encode(base.sequence), patches: undefined, left: false }, base.sequence, base.copy)
+    feed.take(
+      { result: encode(base.sequence), patches: undefined, left: false },
+      base.sequence,
+      base.copy,
+      asOf,
+    )
     return true
   }
   const since = clock.now()
@@ -71,8 +84,8 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
   const span = trace && tracing.tracer?.run({ type: info.name, method }, trace)
   feed.trace = undefined
   const take = (outcome: Outcome): true => {
-    const error = 'error' in outcome ? outcome.error : errorOfTaking(parts, feed, outcome, base)
-    if (error !== undefined) feed.threw(error, base.sequence)
+    const error = 'error' in outcome ? outcome.error : errorOfTaking(parts, feed, outcome, base, asOf)
+    if (error !== undefined) feed.threw(error, base.sequence, asOf.committed)
     if ('error' in outcome) spoil() // [failure-discards-object]: it may have left fields half changed
     feed.ranMs = reading.isDetached ? reading.end() : clock.now() - since
     span?.end(error && errorType(error))
@@ -87,7 +100,7 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
     cancellation,
     watched: whyNoQuery(info, method) === undefined ? reading : undefined,
     gate: () => Promise.reject(whyNoQuery(info, method) ?? notLive(entry.key, method)),
-    lists: listsOf(log.taskQueue, parts.services.makeRef),
+    lists: listsOf((asOf.image ?? log).taskQueue, parts.services.makeRef),
     span,
   }
   mark()
@@ -102,6 +115,14 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
   }).finally(() => base.copy.letGo())
 }
 
+/** A before-image counts only if this object is like the one that had it [missing-image-shows]. */
+function stateFor({ entry, info, services: { commits } }: WatchedParts, cut: number | undefined): AsOfCut {
+  const asOf = commits.asOf(entry.key, cut)
+  if (asOf.image === undefined) return asOf
+  const fits = isStandIn(entry) ? !info.hooks.has('onActivate') : asOf.image.incarnation === entry.incarnation
+  return fits ? asOf : commits.asOf(entry.key, undefined)
+}
+
 /** All that leaves a method passes its gate, except for the reads that inputs answer. */
 const notLive = (actor: string, method: string): Error =>
   new StateError(
@@ -113,9 +134,10 @@ function errorOfTaking(
   feed: Feed,
   done: Done,
   base: Version & { readonly sequence: number },
+  asOf: AsOfCut,
 ): ErrorFrame | undefined {
   try {
-    feed.take(done, base.sequence, base.copy)
+    feed.take(done, base.sequence, base.copy, asOf)
     return undefined
   } catch (error) {
     return toFrame(explain(info, feed.method, error))

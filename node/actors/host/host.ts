@@ -52,6 +52,7 @@ import { entryIn, isStandIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
 import type { Feed } from '../watch/feed.ts'
+import type { Reading } from '../watch/reading.ts'
 import { NOT_HERE, type Watchable } from '../watch/watched-actor.ts'
 import { EarlyCalls } from './early-calls.ts'
 import { evacuate } from './evacuation.ts'
@@ -283,6 +284,11 @@ export class Host {
     this.#handOvers.deadline = deadline
   }
 
+  /** See {@link Residents.arrivedAt}. */
+  arrivedAt(key: ActorKey): number {
+    return this.#residents.arrivedAt(key)
+  }
+
   /** See {@link Residents.with}. */
   readonly withResident: Residents['with'] = (key, work) => this.#residents.with(key, work)
 
@@ -444,13 +450,20 @@ export class Host {
   }
 
   watchable(entry: ActorEntry): Watchable {
-    const { mesh } = this.#init
+    const { mesh, commits } = this.#init
     const { key, epoch, incarnation } = entry
     const { hasStandIns, creates } = this.#init.types.find(typeOfActor(key))!
     // [input-outlasts-errors]
-    const showAbsence = async (feed: Feed): Promise<boolean> => {
-      feed.threw(toFrame(notFound(key, creates)), 0)
-      return true
+    const showAbsence = async (feed: Feed, reading: Reading): Promise<boolean> => {
+      const { committed, image } = commits.asOf(key, reading.cut)
+      let hasRun = image === undefined || image.absence !== undefined
+      if (hasRun) feed.threw(toFrame(notFound(key, creates)), 0, committed)
+      // A transaction has deleted the actor since the cut, so its before-image needs an object.
+      else
+        await this.#standIns.forWatches({ actor: key, init: image!.init }, async (run) => {
+          hasRun = await run(feed, reading)
+        })
+      return hasRun
     }
     const isServed = (): boolean => {
       const { last, activation } = this.#residents.inMemory(key) ?? {}
@@ -578,6 +591,7 @@ export class Host {
     this.#init.wakeUps.stop()
     this.#waker.stop()
     this.#init.journals.stop()
+    this.#init.commits.stop()
     const answer: Answer = { kind: 'retry', why: 'its host lost its journals' }
     this.#residents.stop(answer, error)
     this.#standIns.stop(answer)

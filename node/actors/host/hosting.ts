@@ -25,8 +25,10 @@ import { StepPlaces } from '../task-queue/places.ts'
 import type { TaskQueueServices } from '../task-queue/services.ts'
 import { Sleepers } from '../task-queue/sleepers.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
+import { cutsOf } from '../watch/cuts.ts'
 import { HostedWatches } from '../watch/hosted-watches.ts'
 import type { Inputs } from '../watch/inputs.ts'
+import { RecentCommits } from '../watch/recent-commits.ts'
 import { SharedStopwatch } from '../watch/stopwatch.ts'
 import { Host } from './host.ts'
 import type { HostInit } from './residents.ts'
@@ -56,6 +58,7 @@ export interface Hosting {
   readonly host: Host
   readonly journals: JournalWriter
   readonly watches: HostedWatches
+  readonly commits: RecentCommits
   readonly initialState: Construct
 }
 
@@ -110,11 +113,19 @@ export function makeHosting(init: HostingInit): Hosting {
   const warn = ({ key }: Pick<ActorEntry, 'key'>, text: string, error: unknown): void =>
     logger.warn({ actor: key, err: plainError(toFrame(error)) }, text)
   const turns = new ActorTurns(clock, init.pause)
+  const commits: RecentCommits = new RecentCommits({
+    clock,
+    stamps: mesh.stamps,
+    mostBytes: init.limits.watchBytes / 2,
+    arrivedAt: (key) => host.arrivedAt(key),
+  })
   const watches: HostedWatches = new HostedWatches({
     ...init.limits,
     clock,
     makeRef: init.makeRef,
     inputs: init.inputs,
+    commits,
+    takeCut: cutsOf(mesh, clock),
     stopwatch: new SharedStopwatch(clock),
     turn: async () => turns.take(async () => {}),
     admit: (frame) => host.admitWatch(frame),
@@ -124,6 +135,7 @@ export function makeHosting(init: HostingInit): Hosting {
   const host: Host = new Host({
     ...init,
     watches,
+    commits,
     boot,
     wakeUps,
     taskQueue: taskQueueServices(init, wakeUps),
@@ -161,7 +173,7 @@ export function makeHosting(init: HostingInit): Hosting {
     executor.end()
     return decodeUser(executor.initial, init.makeRef) as object
   }
-  return { host, journals, watches, initialState }
+  return { host, journals, watches, commits, initialState }
 }
 
 function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServices {

@@ -55,6 +55,8 @@ interface Tenure {
   losses: number | undefined
   /** Its hand-over has begun, so no name comes into memory any more. */
   isShut: boolean
+  /** See {@link Residents.arrivedAt}. It is 0 for a shard that has come without records. */
+  arrivedAt: number | undefined
 }
 
 export class Residents {
@@ -106,6 +108,18 @@ export class Residents {
       for (const [key, { log }] of awake) if (log.now?.taskQueue.workflows.heads.length) yield key
       for (const [key, { hasWorkflows }] of passive) if (hasWorkflows) yield key
     }
+  }
+
+  /**
+   * A stamp that is no lower than those of the shard's former owners. Call it only after the name was looked up, because this
+   * peer then knows their stamps [stamps-follow-causes].
+   */
+  arrivedAt(key: ActorKey): number {
+    const [shard, { stamps }] = [this.shardOf(key), this.#init.mesh]
+    if (shard === undefined) return stamps.read()
+    const tenure = this.#tenureOf(shard)
+    tenure.arrivedAt ??= stamps.read()
+    return tenure.arrivedAt
   }
 
   shut(shard: ShardEntry): void {
@@ -298,7 +312,7 @@ export class Residents {
   }
 
   /** For the shard as the registry has it now. */
-  #tenureOf({ key, epoch, losses }: ShardEntry): Tenure {
+  #tenureOf({ key, epoch, losses, segments }: ShardEntry): Tenure {
     const before = this.#tenures.get(key)
     if (before?.epoch === epoch) return before
     if (before !== undefined) this.#drop(key, before)
@@ -309,6 +323,7 @@ export class Residents {
       locked: new Map(),
       losses,
       isShut: false,
+      arrivedAt: segments.length === 0 ? 0 : undefined,
     }
     this.#tenures.set(key, tenure)
     return tenure

@@ -80,24 +80,27 @@ export const cut = tuple<Cut>(count, list(place))
  * - `states`: the state. `version` is that of the reader's class, if it has named one.
  * - `read`: the same as a call would see it: after the outcome of a transaction, and in that version, if the class can make it.
  * - `rows`: the rows in these indexes, and the state if the reader's class could make better ones.
+ *
+ * With `cut`, the actor is wanted as it was before the transactions from that stamp on (watch/cuts.ts).
  */
 export type Wanted =
   | { readonly kind: 'stored' }
   | { readonly kind: 'converted' }
   | { readonly kind: 'states'; readonly version?: number | undefined }
-  | { readonly kind: 'read'; readonly version?: number | undefined }
+  | { readonly kind: 'read'; readonly version?: number | undefined; readonly cut?: number | undefined }
   | {
       readonly kind: 'rows'
       readonly version: number
       readonly indexes: readonly (readonly [name: string, definition: string])[]
+      readonly cut?: number | undefined
     }
 
 const wanted = variants<Wanted, 'kind'>('kind', {
   stored: {},
   converted: {},
   states: { version: optional(count) },
-  read: { version: optional(count) },
-  rows: { version: count, indexes: list(tuple(name, name)) },
+  read: { version: optional(count), cut: optional(count) },
+  rows: { version: count, indexes: list(tuple(name, name)), cut: optional(count) },
 })
 
 export interface StatesRequest {
@@ -205,6 +208,8 @@ export interface QueryRequest {
   readonly selection?: Selection | undefined
   /** The answer waits until its result has another digest than `seen`, or the same watch asks again. */
   readonly watch?: { readonly id: string; readonly seen: string } | undefined
+  /** The rows are wanted as they were before the transactions from this stamp on (watch/cuts.ts). */
+  readonly cut?: number | undefined
 }
 
 /** The two lowest names for each sortable key that has any. One of them may be the asker's. */
@@ -221,6 +226,8 @@ export interface QueryAnswer extends IndexStatus {
   readonly isSeen?: boolean
   /** An encoded page, count or page of counts, if the index is ready. */
   readonly result?: Uint8Array
+  /** Tells which transactions the result has (watch/recent-commits.ts). Missing if that is not known. */
+  readonly committed?: number | undefined
   /** About how long the replica has worked for it. */
   readonly costMs?: number
 }
@@ -254,6 +261,7 @@ export const QUERY = requestType(
       }),
     ),
     watch: optional(object<NonNullable<QueryRequest['watch']>>({ id: name, seen: name })),
+    cut: optional(count),
   }),
   object<QueryAnswer>({
     ready: flag,
@@ -269,6 +277,7 @@ export const QUERY = requestType(
     isReordered: optional(flag),
     isSeen: optional(flag),
     result: optional(bytes),
+    committed: optional(count),
     costMs: optional(amount()),
   }),
 )

@@ -79,8 +79,8 @@ export type Step = { readonly attempt: string } & (
   | ({ readonly kind: 'validate' } & Seen)
   /** Unlocks the actor, unless it is prepared. Any peer may say that, at any time. */
   | { readonly kind: 'unlock' }
-  /** Only from the primary. */
-  | { readonly kind: 'commit' }
+  /** Only from the primary. `stamp`: that of its decision. */
+  | { readonly kind: 'commit'; readonly stamp: number }
   | { readonly kind: 'abort' }
   /** To the primary: has it committed? */
   | { readonly kind: 'outcome' }
@@ -89,6 +89,8 @@ export type Step = { readonly attempt: string } & (
 export interface Vote {
   /** `open`: only for `outcome`, while the primary may still commit. */
   readonly is: 'yes' | 'no' | 'open'
+  /** For `outcome`, if it has committed: the stamp of the decision. */
+  readonly stamp?: number | undefined
   /** For `claim`: all unique keys that the actor will have, each after the title of its index. */
   readonly keys?: readonly string[] | undefined
   /** For `rows`: the encoded entries of the actor. */
@@ -136,13 +138,14 @@ export const step = variants<Step, 'kind'>('kind', {
   prepare: { ...seen, primary: actor },
   validate: seen,
   unlock: { attempt: name },
-  commit: { attempt: name },
+  commit: { attempt: name, stamp: count },
   abort: { attempt: name },
   outcome: { attempt: name },
 })
 
 export const vote = object<Vote>({
   is: oneOf('yes', 'no', 'open'),
+  stamp: optional(count),
   keys: optional(list(name)),
   rows: optional(bytes),
 })

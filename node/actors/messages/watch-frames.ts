@@ -25,6 +25,8 @@ export interface Query {
   readonly args: Uint8Array
   /** If a live query reads it: through how many. Its values are then of the type {@link InputValue}. */
   readonly depth?: number | undefined
+  /** With `depth`: the stamp of a cut, whose later transactions the result should lack. */
+  readonly cut?: number | undefined
 }
 
 /** The outcome of a method for a live query, which may catch an error. `isAbsent`: it comes from a stand-in. */
@@ -49,8 +51,8 @@ export interface Announcement {
 }
 
 /** The same text for equal queries. */
-export const keyOfQuery = ({ method, args, depth = 0 }: Query): string =>
-  `${depth} ${method.length}:${method}${Buffer.from(args).toString('latin1')}`
+export const keyOfQuery = ({ method, args, depth = 0, cut = 0 }: Query): string =>
+  `${depth} ${cut} ${method.length}:${method}${Buffer.from(args).toString('latin1')}`
 
 interface Asking {
   /** Names the stream. */
@@ -91,13 +93,18 @@ export interface UnwatchFrame {
   readonly token: string
 }
 
+interface Committed {
+  /** In a stream with a `depth`: tells which transactions the outcome has (watch/recent-commits.ts). */
+  readonly committed?: number | undefined
+}
+
 interface Charging {
   /** This stream's share of the time that the method has taken since the last update, in microseconds. */
   readonly costUs?: number | undefined
 }
 
 /** Without `patch`, the value is unchanged. */
-export interface UpdateFrame extends Charging {
+export interface UpdateFrame extends Charging, Committed {
   readonly kind: 'update'
   readonly token: string
   /** Unique among the updates of the host's boot. */
@@ -129,7 +136,7 @@ export interface WaitingFrame {
 }
 
 /** The stream is over. Without `error`, the watcher begins another one. */
-export interface OverFrame extends Charging {
+export interface OverFrame extends Charging, Committed {
   readonly kind: 'over'
   readonly token: string
   readonly why: string
@@ -157,6 +164,7 @@ const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
     method: text(),
     args: bytes,
     depth: optional(count),
+    cut: optional(count),
     init: optional(bytes),
     digest: optional(text()),
     isSuspect: yes,
@@ -177,9 +185,16 @@ const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
     costUs: optional(count),
     inputBytes: optional(count),
     isQuery: yes,
+    committed: optional(count),
   },
   waiting: { token, why: text() },
-  over: { token, why: text(), error: optional(errorFrame), costUs: optional(count) },
+  over: {
+    token,
+    why: text(),
+    error: optional(errorFrame),
+    costUs: optional(count),
+    committed: optional(count),
+  },
 })
 
 export const readWatchFrame = (body: unknown): ToHost | ToWatcher | undefined => tryRead(frame, body)

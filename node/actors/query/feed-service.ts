@@ -85,8 +85,13 @@ export interface Content {
   readonly wasConverted?: boolean | undefined
 }
 
-/** A name's newest record. Without content, it has no actor. */
-export type Latest = readonly [incarnation: number, sequence: number, content?: Content]
+/** A name's newest record. Without content, it has no actor. `committed` comes with a `read` and with `rows` (watch/recent-commits.ts). */
+export type Latest = readonly [
+  incarnation: number,
+  sequence: number,
+  content?: Content | undefined,
+  committed?: number,
+]
 
 const entries: Reader<ActorRows[1]> = (value) => (typeof value === 'string' ? value : bytes(value))
 const content = object<Content>({
@@ -98,7 +103,7 @@ const content = object<Content>({
   unfit: optional(text()),
   wasConverted: optional(flag),
 })
-const answers = list(nullable(tuple<Latest>(count, count, optional(content))))
+const answers = list(nullable(tuple<Latest>(count, count, optional(content), optional(count))))
 
 const sizeOf = ({ state, rows }: Content): number =>
   (state ? state[0].length || ANSWER_BYTES : 0) +
@@ -142,6 +147,8 @@ export function scannedIn(
   const mentions = lastOfEach(headers.flatMap((header, n) => mentionsIn(type, from + n, header)))
   return { to: from + blocks.length, mentions }
 }
+
+type Sized = Stored & { readonly bytes: number }
 
 /** The part of a request that is loaded at one time. */
 interface Wave extends StatesRequest {
@@ -317,7 +324,24 @@ export class FeedService {
     resident: Resident,
     asked: Wave,
     conversion?: Conversion,
-    instead?: Stored & { readonly bytes: number },
+    instead?: Sized,
+  ): Promise<Latest | null> {
+    const { want } = asked
+    if (want.kind !== 'read' && want.kind !== 'rows')
+      return this.#readState(resident, asked, conversion, instead)
+    const { committed, image } = this.#parts.hosting().commits.asOf(resident.key, want.cut)
+    const { incarnation = 0, sequence = 0 } = resident.last ?? {}
+    const last = image ? { incarnation, sequence, absence: image.absence } : resident.last
+    const latest = await this.#readState({ ...resident, last }, asked, conversion, image ?? instead)
+    // After a conversion, the state was read again.
+    return latest && [latest[0], latest[1], latest[2], latest[3] ?? committed]
+  }
+
+  async #readState(
+    resident: Resident,
+    asked: Wave,
+    conversion: Conversion | undefined,
+    instead: Sized | undefined,
   ): Promise<Latest | null> {
     const { key, shard, last, written, activation } = resident
     const log = activation?.log.now
@@ -329,7 +353,7 @@ export class FeedService {
     const { kind } = asked.want
     const whyNoHost = kind === 'converted' || kind === 'rows' ? whyStranded(this.#parts, shard) : ''
     if (kind === 'converted' && !isTombstone(last) && !whyNoHost) return this.#convert(resident, last, asked)
-    const cached = log === undefined && !absence ? this.#cached(resident, asked) : undefined
+    const cached = log === undefined && !absence && !instead ? this.#cached(resident, asked) : undefined
     if (cached !== undefined)
       return isLeftOut(asked, key, sizeOf(cached)) ? null : [incarnation, sequence, addTo(asked, cached)]
     const services = { reader, makeRef, slicing: this.#parts }
@@ -408,7 +432,7 @@ export class FeedService {
   /** Reads the state at once, before its next change. */
   #contentOf(
     resident: Resident,
-    stored: Stored & { readonly bytes: number },
+    stored: Sized,
     asked: Wave,
     unfit: string | undefined,
   ): Content | Promise<Content> {

@@ -22,8 +22,8 @@ import {
   type Selection,
   WATCH_WAIT_MS,
 } from '../messages/query-requests.ts'
-import { type Following, Reader, type Relay } from '../watch/reader.ts'
-import { NOT_BEGUN } from '../watch/subscription.ts'
+import { type FollowedInput, Reader, type Relay } from '../watch/reader.ts'
+import { NO_COMMITS, NOT_BEGUN } from '../watch/subscription.ts'
 import { followingValue } from '../watch/values.ts'
 import { persist } from './attempts.ts'
 import { rankedHosts, replicasFor } from './index-hosts.ts'
@@ -41,8 +41,8 @@ export const QUERY_MS = 10_000
 const REST_MS = 20
 const REST_PER_COST = 4
 
-/** `isOwn`: it is from this peer's replica, which has caught up with the registry for it. */
-type Answer = QueryAnswer & { readonly isOwn?: boolean }
+/** `by`: the boot of its replica. That has caught up with the registry for it. */
+type Answer = QueryAnswer & { readonly by?: BootId }
 /** The answer of the replica that is furthest ahead, or why none has answered. */
 type Attempt = Answer | string
 
@@ -120,7 +120,8 @@ export class IndexClient implements InvokeIndex {
       ) as IndexPage
       const names = [...new Set(page.rows.map(({ name }) => name))]
       const actors = names.map((name) => actorKey(type, name))
-      const attempt = () => attemptStates(this.#parts, followed, actors, options, answer?.isOwn)
+      const attempt = () =>
+        attemptStates(this.#parts, followed, actors, options, answer?.by === this.#parts.mesh.boot)
       const states = await (watched
         ? watchedStates(this.#parts, watched, followed, actors)
         : persist(this.#parts, { title: this.#title, options, attempt }))
@@ -141,7 +142,7 @@ export class IndexClient implements InvokeIndex {
 
   /** Rejects only if no later attempt can succeed. */
   async #attempt(
-    asked: Pick<QueryRequest, 'selection' | 'watch'>,
+    asked: Pick<QueryRequest, 'selection' | 'watch' | 'cut'>,
     onCost?: Relay['onCost'],
   ): Promise<Attempt> {
     const { requests, checkOpen, mesh } = this.#parts
@@ -157,8 +158,7 @@ export class IndexClient implements InvokeIndex {
         const timeoutMs = QUERY_MS + (asked.watch?.seen ? WATCH_WAIT_MS : 0)
         const answer = await requests.ask(boot, QUERY, { type, index, ...asked }, timeoutMs)
         if (answer.costMs !== undefined) onCost?.(answer.costMs) // also if nobody waits any more
-        if (answer.ready && !answer.isReordered)
-          return asked.selection?.states ? { ...answer, isOwn: boot === mesh.boot } : answer
+        if (answer.ready && !answer.isReordered) return asked.selection ? { ...answer, by: boot } : answer
         if (answer.ready || answer.progress > (best?.progress ?? -1)) best = answer
       } catch (error) {
         refusals.push(reasonOf(error))
@@ -187,7 +187,12 @@ export class IndexClient implements InvokeIndex {
   }
 
   /** Each request waits at its replica for another result than the last. */
-  follow(selection: Selection, listener: (state: WatchState<unknown>) => void, relay?: Relay): Following {
+  follow(
+    selection: Selection,
+    listener: (state: WatchState<unknown>) => void,
+    relay?: Relay,
+    cut?: number,
+  ): FollowedInput {
     const { clock, readers } = this.#parts
     const id = this.#nextId()
     const interrupt = new Signal(clock)
@@ -196,6 +201,7 @@ export class IndexClient implements InvokeIndex {
     let state: WatchState<unknown> = NOT_BEGUN
     let failed: Attempt = ''
     let isStopped = false
+    let commits = NO_COMMITS
     const tell = (changes: Partial<WatchState<unknown>>): void => {
       state = { ...state, ...changes }
       listener(state)
@@ -206,7 +212,7 @@ export class IndexClient implements InvokeIndex {
       const awaited = awaitingFresh.length
       // Only an answer proves that a value is fresh, so the replica must not hold the request then.
       const seen = awaited > 0 || failed !== '' ? '' : (state.position ?? '')
-      const asking = this.#attempt({ selection, watch: { id, seen } }, relay?.onCost)
+      const asking = this.#attempt({ selection, watch: { id, seen }, cut }, relay?.onCost)
       const attempt = await (seen === '' ? asking : readers.waiting(interrupt.unless(asking)))
       if (attempt === undefined || isStopped) return
       if (typeof attempt === 'string' || !attempt.ready) {
@@ -216,6 +222,7 @@ export class IndexClient implements InvokeIndex {
       }
       const { result, costMs = 0 } = attempt
       const position = result && digestOfResult(result)
+      commits = { committed: attempt.committed ?? Number.POSITIVE_INFINITY, by: attempt.by ?? '' }
       failed = ''
       stale.stop()
       pause.reset()
@@ -233,6 +240,7 @@ export class IndexClient implements InvokeIndex {
     readers.reading(run()).catch((error: Error) => tell({ isOver: true, error }))
     return {
       why: () => (typeof failed === 'string' ? failed : this.#notReady(failed)),
+      commits: () => commits,
       fresh: () =>
         new Promise((resolve) => {
           awaitingFresh.push(resolve)

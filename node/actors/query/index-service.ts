@@ -354,7 +354,10 @@ export class IndexService {
     return replica
   }
 
-  async #answer({ type, index, kept, selection, watch }: QueryRequest, from: PeerId): Promise<QueryAnswer> {
+  async #answer(
+    { type, index, kept, selection, watch, cut }: QueryRequest,
+    from: PeerId,
+  ): Promise<QueryAnswer> {
     const replica = this.#replicaOf(type, index)
     if (kept !== undefined) {
       const entries = await this.#table!.entries(replica.stored, kept)
@@ -363,8 +366,8 @@ export class IndexService {
     if (selection === undefined) return this.#fullStatusOf(replica)
     if (replica.stored.makers[UNKNOWN] !== undefined) this.#fetchShards(type, index)
     if (selection.limit > MOST_ROWS) throw new Error(`answers with ${MOST_ROWS} rows at most`)
-    return watch === undefined
-      ? this.#read(replica, selection, from)
+    return watch === undefined || cut !== undefined
+      ? this.#read(replica, selection, from, false, cut)
       : this.#hold(replica, selection, from, watch)
   }
 
@@ -424,9 +427,10 @@ export class IndexService {
     selection: Selection,
     from: PeerId,
     isFresh = false,
+    cut?: number,
   ): Promise<QueryAnswer> {
     const { stored, info } = replica
-    const [indexer, table] = [replica.indexer!, this.#table!]
+    const indexer = replica.indexer!
     for (let before: StoredPage | number | undefined, tries = 0; ; tries++) {
       if (!indexer.isServing) return this.#unbuilt(replica)
       if (!isFresh || tries > 0 || indexer.problem !== '')
@@ -436,9 +440,9 @@ export class IndexService {
       const wasWhole = isWhole(stored)
       const { orders: earlier } = stored
       const bytes = Math.min(stored.rows, rowsAtOnce(selection)) * (stored.largestRow ?? 0)
-      const { found, costMs } = await this.#reads.run(bytes, () => {
+      const { found, costMs, committed } = await this.#reads.run(bytes, () => {
         if (selection.kind !== 'page' || maySend(this.#parts, from, bytes))
-          return table.select(stored, selection)
+          return indexer.select(replica, selection, cut)
         throw new Error('is sending too many large pages. Read fewer at a time')
       })
       const orders = earlier.filter((order) => stored.orders.includes(order))
@@ -449,7 +453,7 @@ export class IndexService {
         return { ...status, isReordered: true }
       // A value may have passed from one actor to another after the cut, and only the second state was that new.
       const isTorn = info.isUnique && hasDoubles(found) && !isDeepStrictEqual(found, before) && tries < 3
-      if (wasWhole && !isTorn) return { ...status, ...resultOf(found, costMs), orders }
+      if (wasWhole && !isTorn) return { ...status, ...resultOf(found, costMs), orders, committed }
       before = found
     }
   }

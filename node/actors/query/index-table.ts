@@ -25,7 +25,7 @@ import { MOST_ORDERS, type Position, type Selection } from '../messages/query-re
 import { BEYOND, END, partsIn, sortable } from '../type/index-keys.ts'
 import { type IndexInfo, isUniqueDefinition } from '../type/indexes.ts'
 import type { Cursor } from './cursor.ts'
-import { forEachRange, IndexRows } from './index-rows.ts'
+import { forEachRange, IndexRows, type OverlaidRow } from './index-rows.ts'
 import { type ChangedRow, type Counted, PrefixCounts, positionAfter } from './prefix-counts.ts'
 import { ReadWriteLock } from './read-write-lock.ts'
 import { countSelected, selectedRows } from './selected-rows.ts'
@@ -239,13 +239,18 @@ export class IndexTable {
     return names.filter((_, at) => headers[at]?.entries === undefined)
   }
 
-  /** `costMs`: about how long the table has worked for it. */
+  /**
+   * `instead`: updates that count as if they were applied, while no others are. `costMs`: about how long the table has worked
+   * for it.
+   */
   select(
     index: StoredIndex,
     selection: Selection,
+    instead: readonly ActorUpdate[] = [],
   ): Promise<{ readonly found: StoredPage | number; readonly costMs: number }> {
     return this.#use(async (table) => {
-      const rows = new IndexRows(table, `${index.n} r`)
+      const overlay = instead.length === 0 ? [] : await this.#overlayOf(index, instead)
+      const rows = new IndexRows(table, `${index.n} r`, overlay)
       const found = await this.#select(index, rows, selection)
       return { found, costMs: rows.costMs }
     })
@@ -334,6 +339,20 @@ export class IndexTable {
     )
   }
 
+  async #overlayOf(index: StoredIndex, updates: readonly ActorUpdate[]): Promise<readonly OverlaidRow[]> {
+    const [scratch, changes, applied] = [{ ...index }, [] as Change[], [] as ChangedRow[]]
+    for (let at = 0; at < updates.length; )
+      for (const [old] of await this.#firstEntries([index], updates.slice(at))) {
+        const [name, made] = updates[at++]!
+        this.#replace(scratch, name, old, made && keeping(old, made[0]!), changes, applied)
+      }
+    const written = new Map(changes.map(([key, bytes]) => [key, bytes]))
+    return applied.flatMap(([row, , growth]) => {
+      const key = `${index.n} r${row}`
+      return written.has(key) ? [{ row, bytes: written.get(key), growth }] : []
+    })
+  }
+
   async #page(index: StoredIndex, rows: IndexRows, selection: Selection): Promise<StoredPage<IndexRow>> {
     const { limit, prefixes } = selection
     const read = () => selectedRows(rows, selection, limit + 1)
@@ -352,7 +371,7 @@ export class IndexTable {
     const { prefixes, from, to } = selection
     if (from !== '' || to !== BEYOND)
       return forEachRange(prefixes, (prefix) => countSelected(rows, selection, prefix))
-    if (prefixes[0] === '') return prefixes.map(() => index.rows)
+    if (prefixes[0] === '') return prefixes.map(() => index.rows + rows.growthUnder(''))
     return this.#opened(index).counts.of(rows, prefixes)
   }
 

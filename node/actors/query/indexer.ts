@@ -9,11 +9,12 @@ import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
 import { type ActorKey, actorKey, nameOfActor } from '../../../mesh/ids.ts'
 import { CursorExpiredError } from '../../api/errors.ts'
 import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
-import { NAMES_PER_BATCH, QUERY, type Wanted } from '../messages/query-requests.ts'
+import { NAMES_PER_BATCH, QUERY, type Selection, type Wanted } from '../messages/query-requests.ts'
 import type { IndexInfo } from '../type/indexes.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Arbiter } from './arbiter.ts'
 import { ChangeFeed } from './change-feed.ts'
+import { CommittedRows } from './committed-rows.ts'
 import type { Cursor } from './cursor.ts'
 import { type Content, decodeState, type Latest } from './feed-service.ts'
 import { isLive, rankedHosts } from './index-hosts.ts'
@@ -42,6 +43,8 @@ const SAVE_MS = 10_000
 const [FEW_ACTORS, FIRST_LOOK_MS] = [1000, 2000]
 /** Passes that a new indexer makes at most to get close to the end, where it holds up the one that adopts it. */
 const APPROACHES = 5
+/** The rows that a read at a cut may take back, in bytes. */
+const MOST_UNDONE_BYTES = 4 * 1024 * 1024
 /** Failures without progress for this long are no failover. */
 const STUCK_MS = 60_000
 
@@ -56,6 +59,12 @@ export interface IndexReplica extends Verified {
   /** The first actor whose rows cannot be made, with the reason. */
   failure?: readonly [name: string, why: string] | undefined
 }
+
+/** `committed` tells which transactions the result has. Undefined if that is not known. */
+type Selected = Awaited<ReturnType<IndexTable['select']>> & { readonly committed: number | undefined }
+
+/** The rows that some actors had at a cut. Undefined if not all of those that differ are known [missing-image-shows]. */
+type RowsAt = (cut: number) => Promise<readonly ActorUpdate[] | undefined>
 
 export interface IndexerInit extends QueryParts {
   readonly table: IndexTable
@@ -77,6 +86,9 @@ export class Indexer {
   readonly #init: IndexerInit
   readonly #feed: ChangeFeed
   readonly #catchUps = new SharedRun(() => this.#inTurn(() => this.#pass()))
+  readonly #committed = new CommittedRows()
+  /** The reads at cuts that wait for a turn. They share it, because each waits for the owners. */
+  readonly #atCuts: ((rowsAt: RowsAt) => Promise<unknown>)[] = []
   readonly #hurry: Signal
   #replicas: readonly IndexReplica[] = []
   readonly #verifier: Verifier
@@ -135,6 +147,56 @@ export class Indexer {
     await this.#catchUps.request()
   }
 
+  /** With `cut`, without the transactions from that stamp on, if possible [busy-query-reads-cut]. */
+  async select(replica: IndexReplica, selection: Selection, cut: number | undefined): Promise<Selected> {
+    if (cut !== undefined) return this.#selectAt(replica, selection, cut)
+    const rows = this.#committed
+    if (rows.writing) await rows.writing // A watch is woken just before that ends.
+    const before = rows.writing ? undefined : rows.committed
+    const selected = await this.#init.table.select(replica.stored, selection)
+    return { ...selected, committed: rows.committed === before ? before : undefined }
+  }
+
+  /** In a turn, so that the table stays as it is while the owners say what its later transactions have found. */
+  #selectAt(replica: IndexReplica, selection: Selection, cut: number): Promise<Selected> {
+    const { promise, resolve, reject } = Promise.withResolvers<Selected>()
+    const select = async (rowsAt: RowsAt): Promise<Selected> => {
+      const at = this.#replicas.indexOf(replica)
+      const updates = at < 0 ? undefined : await rowsAt(cut)
+      const instead = updates?.map(([name, made]): ActorUpdate => [name, made && [made[at]!]])
+      const selected = await this.#init.table.select(replica.stored, selection, instead)
+      return { ...selected, committed: updates && cut - 1 }
+    }
+    if (this.#atCuts.push((rowsAt) => select(rowsAt).then(resolve, reject)) > 1) return promise
+    const all = (rowsAt: RowsAt) => Promise.all(this.#atCuts.splice(0).map((each) => each(rowsAt)))
+    const known = new Map<number, ReturnType<RowsAt>>()
+    const shared: RowsAt = (each) => known.get(each) ?? known.set(each, this.#rowsAt(each)).get(each)!
+    this.#inTurn(() => all(shared)).catch((error: unknown) => all(() => Promise.reject(error)))
+    return promise
+  }
+
+  async #rowsAt(cut: number): ReturnType<RowsAt> {
+    const [replicas, actors] = [this.#replicas, this.#committed.after(cut)]
+    if (actors === undefined) return undefined
+    const how = { want: { ...this.#wanted, cut }, isBackground: false }
+    const updates: ActorUpdate[] = []
+    for (let bytes = 0; updates.length < actors.length; ) {
+      const some = actors.slice(updates.length, updates.length + NAMES_PER_BATCH)
+      for await (const found of this.#feed.latest([...some], how)) {
+        const items = found.map((latest) => ({ actor: some.shift()!, latest: latest! }))
+        if (items.some(({ latest: [, , , committed = 0] }) => committed >= cut)) return undefined
+        while (items.length > 0) {
+          const made = await this.#updatesOf(replicas, items)
+          items.splice(0, made.length)
+          updates.push(...made)
+          bytes += made.reduce((sum, update) => sum + bytesIn(update), 0)
+          if (bytes > MOST_UNDONE_BYTES) return undefined
+        }
+      }
+    }
+    return updates
+  }
+
   /** The first watch has come. */
   hurry(): void {
     this.#hurry.raise()
@@ -179,12 +241,16 @@ export class Indexer {
 
   async #serve(): Promise<void> {
     const serving = this.#init.serving() ?? this
-    if (serving === this) this.isServing = true
-    else
+    const { stamps } = this.#init.mesh
+    if (serving === this) {
+      this.#committed.forgetUpTo(stamps.read())
+      this.isServing = true
+    } else
       await serving.#inTurn(async () => {
         // After a later pass than any of the other's, these rows are right for its cursor, too.
         await this.#inTurn(() => this.#pass())
         if (serving.#stopped) throw new Error('is building its other indexes anew')
+        serving.#committed.forgetUpTo(stamps.read())
         serving.#take(this.#replicas)
         void this.stop()
         serving.registryChanged()
@@ -255,7 +321,7 @@ export class Indexer {
     if (this.#stopped) throw new Error('does not keep that index any more')
   }
 
-  get #wanted(): Wanted {
+  get #wanted(): Wanted & { readonly kind: 'rows' } {
     const indexes = this.#replicas.map(({ info }) => [info.name, info.definition] as const)
     return { kind: 'rows', version: this.#init.type.version, indexes }
   }
@@ -269,12 +335,14 @@ export class Indexer {
     try {
       for await (const { items, cursor } of this.#feed.pass({ want: this.#wanted, flush })) {
         if (isFilling) await mesh.background.spend('backfill', items.length)
-        let done = 0
-        do {
-          const updates = await this.#updatesOf(this.#replicas, items.slice(done))
-          done += updates.length
-          await this.#apply(updates, done === items.length ? cursor : undefined)
-        } while (done < items.length)
+        await this.#committed.write(items, clock.now(), async () => {
+          let done = 0
+          do {
+            const updates = await this.#updatesOf(this.#replicas, items.slice(done))
+            done += updates.length
+            await this.#apply(updates, done === items.length ? cursor : undefined)
+          } while (done < items.length)
+        })
         changes += items.length
       }
     } catch (error) {

@@ -82,7 +82,8 @@ export class PrefixCounts {
   }
 
   /** The numbers of all rows under these prefixes, at one moment. */
-  async of(rows: IndexRows, prefixes: readonly string[]): Promise<readonly number[]> {
+  async of(seen: IndexRows, prefixes: readonly string[]): Promise<readonly number[]> {
+    const rows = seen.stored // A count that is stored must not have the overlay of one query.
     for (;;) {
       const large: string[] = []
       const countOf = async (prefix: string): Promise<number> => {
@@ -93,7 +94,7 @@ export class PrefixCounts {
         return count
       }
       const counts = await this.#lock.read(() => forEachRange(prefixes, countOf))
-      if (large.length === 0) return counts
+      if (large.length === 0) return counts.map((count, at) => count + seen.growthUnder(prefixes[at]!))
       await forEachRange(large, (prefix) => this.#store(rows, prefix))
     }
   }

@@ -14,7 +14,7 @@ import type { Indexing } from '../activation/services.ts'
 import { ActorTurns } from '../activation/turns.ts'
 import { queriedIndex, queriedType } from '../call/index-ref.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import type { Following, Relay } from '../watch/reader.ts'
+import type { FollowedInput, Relay } from '../watch/reader.ts'
 import { BootRequests } from './boot-requests.ts'
 import { type ChangeReader, changesOf, type Followed, type RelayedPass, readerOf } from './changes.ts'
 import { cursorOf } from './cursor.ts'
@@ -108,7 +108,7 @@ export class Queries {
     of: Omit<WatchedState, 'followed'> & Pick<Followed, 'info'>,
     listener: (state: WatchState<unknown>) => void,
     relay: Relay,
-  ): Following {
+  ): FollowedInput {
     const { type, info = of.info } = this.#followed(typeOfActor(of.actor))
     const followed = { type, info, isUntyped: of.info === undefined }
     return followState(this.#parts, { ...of, followed }, listener, relay)

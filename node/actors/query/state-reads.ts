@@ -33,7 +33,12 @@ export interface ReadState {
   readonly unfit: string | undefined
   /** Names the actor's newest record. */
   readonly record: string
+  /** Tells which transactions the state has (watch/recent-commits.ts). */
+  readonly committed?: number
 }
+
+/** With `cut`, the states are wanted as they were before the transactions from that stamp on. */
+type FollowedAtCut = Followed & { readonly cut?: number | undefined }
 
 /** Throws BadInputError. */
 export function refuseInTransaction(): void {
@@ -85,7 +90,7 @@ export function watchedStates(
 /** Resolves with the states in the order of the actors, or with the reason for another attempt. */
 export async function attemptStates(
   parts: QueryParts,
-  followed: Followed,
+  followed: FollowedAtCut,
   actors: readonly ActorKey[],
   { [ON_COST]: onCost }: InternalOptions,
   /** This peer has caught up with the registry since the read began. */
@@ -112,11 +117,11 @@ export async function attemptStates(
   if (followed.info === undefined) checkKnown(parts, followed.type)
   let costMs = 0
   const read = actors.map((actor): ReadState => {
-    const [incarnation, sequence, content] = found.get(actor)!
+    const [incarnation, sequence, content, committed = 0] = found.get(actor)!
     const unfit = own && content && whyUnfit(actor, content, own)
     costMs += COST_MS.state + COST_MS.byte * (content?.state?.[0].length ?? 0)
     const state = content && unfit === undefined ? decodeState(parts, actor, content).state : undefined
-    return { state, unfit, record: `${incarnation}.${sequence}` }
+    return { state, unfit, record: `${incarnation}.${sequence}`, committed }
   })
   onCost?.(costMs)
   return read
@@ -124,13 +129,13 @@ export async function attemptStates(
 
 async function fetch(
   parts: QueryParts,
-  { type, info, isUntyped }: Followed,
+  { type, info, isUntyped, cut }: FollowedAtCut,
   actors: readonly ActorKey[],
 ): Promise<ReadonlyMap<ActorKey, Latest>> {
   const { maxBytes } = parts.limits
   const feed = new ChangeFeed(parts, type, undefined)
   const how = {
-    want: { kind: 'read', version: isUntyped ? undefined : info?.version },
+    want: { kind: 'read', version: isUntyped ? undefined : info?.version, cut },
     isBackground: false,
   } as const
   const found = new Map<ActorKey, Latest>()

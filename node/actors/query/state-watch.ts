@@ -8,8 +8,8 @@ import { ActorUnavailableError } from '../../api/errors.ts'
 import type { WatchState } from '../../api/watch.ts'
 import { Backoff, Debounce, sleep } from '../../ports/timing.ts'
 import { ON_COST } from '../call/internal-options.ts'
-import type { Following, Relay } from '../watch/reader.ts'
-import { NOT_BEGUN } from '../watch/subscription.ts'
+import type { FollowedInput, Relay } from '../watch/reader.ts'
+import { NO_COMMITS, NOT_BEGUN } from '../watch/subscription.ts'
 import type { Followed } from './changes.ts'
 import { type QueryParts, RETRY_MS, STALE_MS } from './parts.ts'
 import { attemptStates } from './state-reads.ts'
@@ -19,8 +19,9 @@ type Listener = (state: WatchState<unknown>) => void
 export interface WatchedState {
   readonly followed: Followed
   readonly actor: ActorKey
+  readonly cut: number | undefined
   /** Gives another value whenever the actor may have changed. */
-  readonly followChanges: (listener: Listener) => Following
+  readonly followChanges: (listener: Listener) => FollowedInput
 }
 
 /** A state of a newer version is unavailable only until the deployment has reached this host. An error would end the watch. */
@@ -30,10 +31,10 @@ const whyToWait = (error: unknown): string | Promise<never> =>
 /** Its values are `{ state, unfit }`. */
 export function followState(
   parts: QueryParts,
-  { followed, actor, followChanges }: WatchedState,
+  { followed, actor, cut, followChanges }: WatchedState,
   listener: Listener,
   { onCost }: Relay,
-): Following {
+): FollowedInput {
   const { clock, readers } = parts
   const awaitingFresh: (() => void)[] = []
   let state: WatchState<unknown> = NOT_BEGUN
@@ -42,6 +43,7 @@ export function followState(
   let loaded: unknown
   let phase: 'idle' | 'loading' | 'stopped' = 'idle'
   let why = ''
+  let commits = NO_COMMITS
   const tell = (changes: Partial<WatchState<unknown>>): void => {
     state = { ...state, ...changes }
     if (phase !== 'stopped') listener(state)
@@ -52,9 +54,12 @@ export function followState(
     const pause = new Backoff(...RETRY_MS)
     while (phase === 'loading' && (loaded !== heard.value || awaitingFresh.length > 0)) {
       const [change, awaited] = [heard.value, awaitingFresh.length]
-      const found = await attemptStates(parts, followed, [actor], onCost ? { [ON_COST]: onCost } : {}).catch(
-        whyToWait,
-      )
+      const found = await attemptStates(
+        parts,
+        { ...followed, cut },
+        [actor],
+        onCost ? { [ON_COST]: onCost } : {},
+      ).catch(whyToWait)
       why = typeof found === 'string' ? found : ''
       if (typeof found === 'string') {
         if (phase === 'loading') stale.ask()
@@ -62,6 +67,7 @@ export function followState(
         continue
       }
       loaded = change
+      commits = { committed: found[0]!.committed!, by: changes.commits().by }
       stale.stop()
       tell({ value: { state: found[0]!.state, unfit: found[0]!.unfit }, hasValue: true, live: heard.live })
       for (const resolve of awaitingFresh.splice(0, awaited)) resolve()
@@ -75,12 +81,14 @@ export function followState(
   }
   const changes = followChanges((next) => {
     heard = next
+    if (next.isOver) commits = changes.commits()
     if (next.isOver) return tell({ isOver: true, error: next.error })
     if (next.value !== loaded) load()
     if (state.hasValue && next.live !== state.live && why === '') tell({ live: next.live })
   })
   return {
     why: () => why || changes.why(),
+    commits: () => commits,
     fresh: async () => {
       await changes.fresh()
       if (loaded !== heard.value) await new Promise<void>((resolve) => awaitingFresh.push(resolve))

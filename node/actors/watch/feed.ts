@@ -12,6 +12,7 @@ import { overlap, type Place } from '../execute/footprint.ts'
 import { tooLarge } from '../execute/method-errors.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 import type { InputValue, Query } from '../messages/watch-frames.ts'
+import type { AsOfCut } from './recent-commits.ts'
 import { digestOfValue, withPatch } from './values.ts'
 
 /** One result, as watchers have it. */
@@ -78,6 +79,7 @@ export class Feed implements Query {
   readonly method: string
   readonly args: Uint8Array
   readonly depth: number | undefined
+  readonly cut: number | undefined
   readonly #limits: FeedLimits
   /** The actor does not exist. */
   readonly #isAbsent: boolean
@@ -96,6 +98,8 @@ export class Feed implements Query {
   newest: Result | undefined
   /** The newest durable one. */
   shown: Result | undefined
+  /** Tells which transactions the actor had in the newest run, and which the shown result has (recent-commits.ts). */
+  readonly committed = { newest: 0, shown: 0 }
   /**
    * The newest value as the method returned it. It has parts of the held state, and so has the next one: whatever has not
    * changed is the very same object, and is not compared.
@@ -105,13 +109,14 @@ export class Feed implements Query {
   #reads: Place | undefined
 
   constructor(
-    { method, args, depth }: Query,
+    { method, args, depth, cut }: Query,
     limits: FeedLimits,
     isAbsent: boolean,
     resized: (feed: Feed) => void,
   ) {
     this.#resized = resized
     this.depth = depth
+    this.cut = cut
     this.#isAbsent = isAbsent
     this.method = method
     this.args = args
@@ -133,20 +138,23 @@ export class Feed implements Query {
   }
 
   /** Takes the result of a run on `copy`, before that can change. Throws UnserialisableValue or TooLargeError. */
-  take(done: Done, record: number, copy: StateCopy): void {
+  take(done: Done, record: number, copy: StateCopy, { committed, image }: AsOfCut): void {
+    const isAbsent = image ? image.absence !== undefined : this.#isAbsent
     const isEncoded = done.result.length > 0
     const result = isEncoded ? decodeUser(done.result, this.#limits.makeRef) : done.value
-    const value = this.depth ? ({ value: result, isAbsent: this.#isAbsent } satisfies InputValue) : result
+    const value = this.depth ? ({ value: result, isAbsent } satisfies InputValue) : result
     const edition = this.#editionOf(value)
     this.letGo()
     if (!isEncoded) this.#returned = { value, copy: copy.hold(), record }
     this.#reads = done.reads
+    this.committed.newest = committed
     if (edition !== this.#edition) this.newest = { edition, record }
     this.#resized(this)
   }
 
   /** The method has thrown. For the input of a live query, that is a value [input-outlasts-errors]. */
-  threw(error: ErrorFrame, record: number): void {
+  threw(error: ErrorFrame, record: number, committed: number): void {
+    this.committed.newest = committed
     if (!this.depth) return this.fail(error, record)
     this.letGo()
     this.#reads = undefined

@@ -16,8 +16,8 @@ import {
 } from '../messages/watch-frames.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { FeedLimits } from './feed.ts'
+import type { LiveQueryParts } from './live-query.ts'
 import { NOBODY } from './presence.ts'
-import type { ReadingParts } from './reading.ts'
 import { WatchMemory } from './watch-memory.ts'
 import { type Stream, type Watchable, WatchedActor } from './watched-actor.ts'
 
@@ -36,7 +36,7 @@ export interface Back {
   readonly queued: () => number
 }
 
-export interface HostedWatchesInit extends FeedLimits, ReadingParts {
+export interface HostedWatchesInit extends FeedLimits, LiveQueryParts {
   readonly clock: Clock
   /** The most distinct watches of one actor, and also the most presences. */
   readonly watchLimit: number
@@ -132,7 +132,9 @@ export class HostedWatches {
       actor.ask(stream, frame)
     } catch (error) {
       this.#waiting.delete(token)
-      send({ kind: 'over', token, why: '', error: toFrame(error) })
+      // A transaction may have stopped the actor.
+      const { committed } = this.#init.commits.asOf(frame.actor, undefined)
+      send({ kind: 'over', token, why: '', error: toFrame(error), ...(frame.depth && { committed }) })
     }
   }
 

@@ -16,8 +16,8 @@ import type { Selection } from '../messages/query-requests.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type InputValue, keyOfQuery, type Query } from '../messages/watch-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import type { Following, Relay } from './reader.ts'
-import { LIVE_MS } from './subscription.ts'
+import type { FollowedInput, Relay } from './reader.ts'
+import { type Commits, LIVE_MS } from './subscription.ts'
 
 /** As often as a beat, so an input that is refused costs no more frames than one that is watched. */
 const AGAIN_MS = 2000
@@ -34,35 +34,37 @@ type Listener = (state: WatchState<unknown>) => void
 
 export interface InputsInit {
   readonly clock: Clock
-  readonly followActor: (target: Target, query: Query, listener: Listener, relay: Relay) => Following
-  readonly followIndex: (of: SelectedIndex, listener: Listener, relay: Relay) => Following
-  readonly followState: (
-    actor: ActorKey,
-    info: TypeInfo | undefined,
-    listener: Listener,
-    relay: Relay,
-  ) => Following
+  readonly followActor: (target: Target, query: Query, listener: Listener, relay: Relay) => FollowedInput
+  readonly followIndex: (of: SelectedIndex, listener: Listener, relay: Relay) => FollowedInput
+  readonly followState: (of: SelectedState, listener: Listener, relay: Relay) => FollowedInput
 }
 
-export interface SelectedIndex {
+export interface SelectedState extends Pick<Query, 'cut'> {
+  readonly actor: ActorKey
+  readonly info: TypeInfo | undefined
+}
+
+export interface SelectedIndex extends Pick<Query, 'cut'> {
   readonly type: string
   readonly index: string
   readonly selection: Selection
 }
 
 /** Where an input comes from. */
-export interface Source {
+export interface Source extends Pick<Query, 'cut'> {
   /** The same for equal reads. */
   readonly key: string
   readonly title: string
-  readonly follow: (listener: Listener, relay: Relay) => Following
+  /** The same read at that cut. Its input has only one outcome. */
+  readonly at: (cut: number) => Source
+  readonly follow: (listener: Listener, relay: Relay) => FollowedInput
   readonly valueOf: (watched: unknown) => InputValue
   /** The value for a watch that is refused because its actor does not exist. Default: that error. */
   readonly ifAbsent?: InputValue
 }
 
 /** What a read gives. */
-export interface Outcome {
+export interface Outcome extends Commits {
   /** The encoded result, so that each run gets a copy that it may change. For an error, what tells it from others. */
   readonly bytes: Uint8Array
   readonly error?: ErrorFrame
@@ -95,6 +97,8 @@ export class Inputs {
     return {
       key: `${target.key.length}:${target.key}${keyOfQuery(query)}`,
       title: `${target.key}.${query.method}`,
+      cut: query.cut,
+      at: (cut) => this.ofActor(target, { ...query, cut }),
       follow: (listener, relay) => this.#init.followActor(target, query, listener, relay),
       valueOf: (watched) => watched as InputValue,
     }
@@ -104,16 +108,21 @@ export class Inputs {
     return {
       key: JSON.stringify(selected),
       title: `${selected.type}.indexes.${selected.index}`,
+      cut: selected.cut,
+      at: (cut) => this.ofIndex({ ...selected, cut }),
       follow: (listener, relay) => this.#init.followIndex(selected, listener, relay),
       valueOf: (value) => ({ value }),
     }
   }
 
-  ofState(actor: ActorKey, info: TypeInfo | undefined): Source {
+  ofState(selected: SelectedState): Source {
+    const { actor, info, cut } = selected
     return {
-      key: JSON.stringify([actor, info?.version]),
+      key: JSON.stringify([actor, info?.version, cut]),
       title: `the state of ${actor}`,
-      follow: (listener, relay) => this.#init.followState(actor, info, listener, relay),
+      cut,
+      at: (cut) => this.ofState({ ...selected, cut }),
+      follow: (listener, relay) => this.#init.followState(selected, listener, relay),
       valueOf: (value) => ({ value }),
       ifAbsent: { value: { state: undefined, unfit: undefined } },
     }
@@ -134,12 +143,12 @@ export class Input {
   outcome: Outcome | undefined
   /** False while the outcome may be old. */
   isLive = true
-  readonly #source: Source
+  readonly source: Source
   readonly #ended: () => void
   readonly #again: Debounce
   /** Runs while a watch has no first value. */
   readonly #late: Debounce
-  #following: Following | undefined
+  #following: FollowedInput | undefined
   /** Those whose request is under way. Undefined if none is. */
   #asked: Ask[] | undefined
   /** Those who came after it had left. They share the next one. */
@@ -148,7 +157,7 @@ export class Input {
   #inputBytes = 0
 
   constructor(source: Source, clock: Clock, ended: () => void) {
-    this.#source = source
+    this.source = source
     this.#ended = ended
     this.#again = new Debounce(clock, AGAIN_MS, () => this.#begin())
     this.#late = new Debounce(clock, LIVE_MS, () => this.#setLive(false))
@@ -165,7 +174,7 @@ export class Input {
   /** For a query that waits for it. */
   get why(): string {
     const why = this.#following?.why() || 'it has not answered'
-    return typeof why === 'string' ? `it waits for ${this.#source.title}: ${why}` : why.message
+    return typeof why === 'string' ? `it waits for ${this.source.title}: ${why}` : why.message
   }
 
   /** Resolves when the outcome is as fresh as a read that begins now. Never if all users leave first. */
@@ -191,10 +200,16 @@ export class Input {
   #ask(): void {
     if (this.#asked !== undefined || this.#waiting.length === 0) return
     const following = this.#following
-    if (following === undefined) return this.#begin()
+    const isFinal = this.source.cut !== undefined && this.outcome !== undefined
+    if (following === undefined && !isFinal) return this.#begin()
     this.#asked = this.#waiting.splice(0)
+    if (following === undefined) return this.#answered()
     this.#charge(INPUT_COST_MS.ask)
-    void following.fresh().then(() => this.#following === following && this.#answered())
+    void following.fresh().then(() => {
+      if (this.#following !== following) return
+      this.outcome = { ...this.outcome!, ...following.commits() } // A transaction need not change the value.
+      this.#answered()
+    })
   }
 
   /** The first value of a watch is as fresh as a read, so it serves all who wait now. */
@@ -202,13 +217,14 @@ export class Input {
     let hasValue = false
     const hear: Listener = ({ value, live, isOver, error }) => {
       if (this.#following !== following) return
-      if (isOver) {
+      const commits = following.commits()
+      if (isOver || this.source.cut !== undefined) {
         following.stop()
         this.#following = undefined
         if (hasValue) return this.#begin() // [input-outlasts-errors]
-        this.#again.ask()
+        if (this.source.cut === undefined) this.#again.ask()
       }
-      this.#take(isOver ? this.#refusal(error) : this.#source.valueOf(value))
+      this.#take(isOver ? this.#refusal(error) : this.source.valueOf(value), commits)
       this.#setLive(live || isOver)
       if (hasValue) return
       hasValue = true
@@ -222,14 +238,14 @@ export class Input {
       this.#inputBytes = inputBytes
       if (ms > 0) this.#charge(ms)
     }
-    const following = this.#source.follow(hear, { onCost })
+    const following = this.source.follow(hear, { onCost })
     this.#following = following
     this.#charge(INPUT_COST_MS.begin)
   }
 
   #refusal(error: unknown): InputValue {
     const isAbsent = error instanceof NotFoundError || error instanceof ActorDiedError
-    return (isAbsent && this.#source.ifAbsent) || { error: toFrame(error) }
+    return (isAbsent && this.source.ifAbsent) || { error: toFrame(error) }
   }
 
   #answered(): void {
@@ -238,12 +254,12 @@ export class Input {
     this.#ask()
   }
 
-  #take(given: InputValue): void {
-    const [before, next] = [this.outcome, outcomeOf(given)]
+  #take(given: InputValue, commits: Commits): void {
+    const [before, next] = [this.outcome, { ...outcomeOf(given), ...commits }]
     const isAlike = before?.isAbsent === next.isAbsent && !before?.error === !next.error
-    if (before !== undefined && isAlike && Buffer.compare(before.bytes, next.bytes) === 0) return
-    this.outcome = next
-    for (const user of this.users) user.changed()
+    const isSame = before !== undefined && isAlike && Buffer.compare(before.bytes, next.bytes) === 0
+    this.outcome = isSame ? { ...before, ...commits } : next
+    if (!isSame) for (const user of this.users) user.changed()
   }
 
   #setLive(isLive: boolean): void {
@@ -259,7 +275,7 @@ export class Input {
   }
 }
 
-function outcomeOf(given: InputValue): Outcome {
+function outcomeOf(given: InputValue): Omit<Outcome, keyof Commits> {
   if (!('error' in given)) return { bytes: encode(given.value), isAbsent: given.isAbsent === true }
   const { error } = given
   return { bytes: encode([error.name, error.message, error.code, error.data]), error }

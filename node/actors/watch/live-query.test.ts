@@ -14,7 +14,10 @@ const lingering = Promise.withResolvers<void>()
 const signals: AbortSignal[] = []
 
 class Purse extends Actor<{ given: number; taken: number }> {
-  static readonly options = { readOnly: ['given', 'taken'], transactions: ['give', 'giveLast'] } as const
+  static readonly options = {
+    readOnly: ['given', 'taken'],
+    transactions: ['give', 'giveLast', 'takeBack'],
+  } as const
   static readonly indexes = { byTaken: index(({ taken }: { taken: number }) => ({ key: taken })) }
   override state = { given: 0, taken: 0 }
   async give(to: string): Promise<void> {
@@ -25,12 +28,16 @@ class Purse extends Actor<{ given: number; taken: number }> {
     this.state.given++
     await this.context.actor(Till, to).close()
   }
+  async takeBack(from: string): Promise<void> {
+    this.state.given--
+    await this.context.actor(Till, from).take(-1)
+  }
   close(): void {
     this.context.deleteSelf()
     void this.context.actor(Books, 'x').send.linger()
   }
-  take(): void {
-    this.state.taken++
+  take(coins = 1): void {
+    this.state.taken += coins
   }
   given(): number {
     work()
@@ -104,13 +111,13 @@ function see<T>(watch: Watch<T>) {
 function delay(
   mesh: RuntimeMesh,
   name: string,
-  delayMs: (sent: { service: string; body: unknown }) => number,
+  delayMs: (sent: { service: string; body: unknown }, to: string) => number,
 ): void {
   const { peer, clock } = mesh.node(name)
   const send = peer.sendService.bind(peer)
   peer.sendService = (to, sent, isLate) => {
-    if (delayMs(sent) === 0) return send(to, sent, isLate)
-    clock.setTimer(delayMs(sent), () => send(to, sent))
+    if (delayMs(sent, to) === 0) return send(to, sent, isLate)
+    clock.setTimer(delayMs(sent, to), () => send(to, sent))
     return true
   }
 }
@@ -220,6 +227,25 @@ test('a transaction that creates an input appears as a whole', async () => {
   expect(seen.map(({ values }) => values.join(' '))).toEqual(['1,0 2,1', '1,0 2,1'])
 })
 
+test('[committed-always-rises]: a transaction that undoes another during a confirmation does not hide it', async () => {
+  const { mesh, runtime, purse, books, run } = await stage()
+  const seen = see(books.watch.pair())
+  await run(1000)
+  // The till's next beat stays unacknowledged, so its two changes leave as one update.
+  const heldUntil = mesh.clock.now + 2900
+  delay(mesh, 'c', ({ body }, to) =>
+    readWatchFrame(body) && to === 'b' ? Math.max(0, heldUntil - mesh.clock.now) : 0,
+  )
+  await run(2100)
+  await mesh.await(purse.give('x'))
+  await run(200)
+  delayUpdates(mesh, 'a', 1500)
+  await mesh.await(purse.takeBack('x'))
+  await run(6000)
+  expect(seen.values).toEqual([[1, 1]])
+  expect(await mesh.await(runtime.ref(Books, 'x').pair())).toEqual([1, 1])
+})
+
 test('a busy input does not starve a query, which ends on the whole of the last transaction', async () => {
   const { mesh, purse, books, run } = await stage()
   const seen = see(books.watch.both())
@@ -227,6 +253,7 @@ test('a busy input does not starve a query, which ends on the whole of the last 
   delayUpdates(mesh, 'b', 100)
   for (let n = 0; n < 100; n++) await mesh.await(purse.give('x'))
   expect(seen.values.length).toBeGreaterThan(2)
+  expect(seen.values.filter((numbers) => !isWhole(numbers))).toEqual([])
   await run(3000)
   expect(seen.last).toMatchObject({ value: [101, 101, 101, 101], live: true })
 })

@@ -13,26 +13,35 @@
 // is *detached*: the pass goes on without it, and from then on it runs in the loop here. So it holds up nobody else.
 //
 // - [confirm-before-showing] One input may hear of a transaction before another. So a new result is shown only after all
-//   inputs have proved that it is from their newest outcomes. A busy input could prevent that for ever, so after some
-//   tries the result is shown anyway. The input that lags then runs the method again.
+//   inputs have proved that they have no other transactions than in its run. Such a proof waits for a transaction in which
+//   its actor has voted, so a transaction that one input had in the run is in all of them.
+// - [busy-query-reads-cut] Steady transactions could fail every confirmation. So after the second, the method runs on all
+//   inputs as they were at one cut (cuts.ts). That result is shown only if none of them has a later transaction.
 // - [fresh-covers-inputs] A request for a fresh value is answered with a result whose inputs were confirmed, or joined,
 //   after the request.
 // - [only-read-inputs-count] A query runs again only for an input that its newest run has read, and holds no others.
 // - [depth-breaks-cycles] A query that is read by another one is kept apart from the same query at any other depth. So none
 //   ever waits for itself, and a circle ends in an error at the greatest depth.
 
+import { reasonOf } from '../../../checkpoint/store/errors.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { hash53 } from '../../../mesh/placement/hash.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Signal, sleep } from '../../ports/timing.ts'
 import type { Place } from '../execute/footprint.ts'
 import type { Feed } from './feed.ts'
-import { INPUT_COST_MS, type InputUser, type Source } from './inputs.ts'
-import { type HeldInput, Reading, type ReadingParts } from './reading.ts'
+import { INPUT_COST_MS, type InputUser, type Outcome, type Source } from './inputs.ts'
+import { type AtCut, type HeldInput, Reading, type ReadingParts } from './reading.ts'
+import type { RecentCommits } from './recent-commits.ts'
 
 /** The least time between two runs. Faster than a person can see, and slow enough that a busy actor spends its time on calls. */
 export const PASS_MS = 20
-/** How many results in a row may be outdated before one is shown unconfirmed. An error ends the watch, so it gets more. */
-const MOST_OUTDATED = { values: 2, errors: 10 }
+/**
+ * After so many confirmations, a result that has its transactions whole is shown, although a newer one is due. An error ends the
+ * watch, and may come from half a plain call, so it gets more.
+ */
+const MOST_TRIES = { values: 2, errors: 10 }
 /** A query that has been at work for this many beats is not live. */
 const LATE_BEATS = 2
 /** With more changes of its own actor during one run, it runs again whatever they were. */
@@ -47,10 +56,17 @@ export type WatchWork = (
 type Run = Parameters<WatchWork>[0]
 type WhenDurable = Parameters<WatchWork>[1]
 
+/** What the queries of one host share. */
+export interface LiveQueryParts extends ReadingParts {
+  readonly commits: RecentCommits
+  /** Rejects if a host does not answer. */
+  readonly takeCut: () => Promise<number>
+}
+
 /** What a query needs of the watches of its actor. */
-export interface QueryOwner extends ReadingParts {
+export interface QueryOwner extends LiveQueryParts {
   readonly clock: Clock
-  readonly actor: string
+  readonly actor: ActorKey
   /** Starts the actor if necessary, and does the work when reads may run. */
   readonly read: (work: WatchWork) => Promise<void>
   /** Resolves when the query has been told of every change of its own actor that a read would see. */
@@ -74,6 +90,8 @@ export class LiveQuery {
   isDetached = false
   /** The size of its inputs. Queries that share one count an equal part each. */
   inputBytes = 0
+  /** If another query reads this one: tells which transactions the last result to be shown has (recent-commits.ts). */
+  committed = 0
   readonly #feed: Feed
   readonly #owner: QueryOwner
   readonly #held = new Map<string, Held>()
@@ -93,6 +111,10 @@ export class LiveQuery {
   #restsUntil = 0
   /** Since the present work began. */
   #beats = 0
+  /** Why the present work has not found a result to show yet. */
+  #obstacle: string | undefined
+  /** A hash of the numbers from which {@link committed} was made. */
+  #counted: number | undefined
 
   constructor(feed: Feed, owner: QueryOwner) {
     this.#feed = feed
@@ -110,7 +132,7 @@ export class LiveQuery {
     const inputs = this.#held.values().map(({ input }) => input)
     if (this.#beats < LATE_BEATS) return inputs.find(({ isLive }) => !isLive)?.why ?? ''
     const awaited = inputs.find(({ isLive, isAsking }) => !isLive || isAsking)
-    return awaited?.why ?? `its method ${this.#feed.method} has not returned`
+    return awaited?.why ?? this.#obstacle ?? `its method ${this.#feed.method} has not returned`
   }
 
   /** Resolves like `run`, or with true as soon as the query is detached. */
@@ -119,6 +141,7 @@ export class LiveQuery {
       const reading = this.#newReading(() => {
         if (this.isDetached) return
         this.isDetached = true
+        this.committed = this.#feed.committed.shown
         this.#missed = []
         // The method is still on the stack.
         this.#begin(() => Promise.resolve().then(() => this.#finish(running, reading, whenDurable)))
@@ -190,6 +213,7 @@ export class LiveQuery {
       const [askedMs, wasLate] = [this.#askedMs ?? 0, this.#beats >= LATE_BEATS]
       this.#askedMs = this.#isOutdated ? undefined : 0
       this.#beats = 0
+      this.#obstacle = undefined
       this.#owner.show(this.#feed, askedMs)
       if (wasLate) this.#owner.liveChanged(this.#feed)
       for (const resolve of answered) resolve()
@@ -202,22 +226,31 @@ export class LiveQuery {
   async #settle(): Promise<readonly (() => void)[]> {
     const feed = this.#feed
     const answered: (() => void)[] = []
-    for (let outdated = 0; this.#phase === 'working'; ) {
+    const isLast = (tries: number): boolean => tries >= MOST_TRIES[feed.hasFailed ? 'errors' : 'values']
+    for (let tries = 1; this.#phase === 'working'; ) {
       if (this.#isOutdated && !(await this.#runAgain())) continue
       const asks = this.#asks.length
-      if (asks === 0 && feed.newest === feed.shown) break
-      if (outdated >= MOST_OUTDATED[feed.hasFailed ? 'errors' : 'values']) break
-      if (!(await this.#confirm())) continue // [confirm-before-showing]
+      if (asks + answered.length === 0 && feed.newest === feed.shown) return answered
+      if (!(await this.#confirm(this.#held.values()))) continue // [confirm-before-showing]
+      // The reader of a cut judges the result by its `committed`.
+      const isCurrent = !this.#isOutdated || feed.cut !== undefined
+      const overtaken = this.#overtaken()
+      const isWhole = overtaken.size === 0 && (isCurrent || this.#ownCommitted === feed.committed.newest)
+      if (isWhole && !isCurrent && isLast(tries)) break
       answered.push(...this.#asks.splice(0, asks))
-      if (!this.#isOutdated) break
-      outdated++
+      if (isWhole && isCurrent) break
+      const isCut = !isWhole && tries >= MOST_TRIES.values && (await this.#runAtCut(overtaken))
+      this.#isOutdated = true
+      if (isCut && isLast(tries)) break
+      tries++
     }
+    this.#countCommits()
     return answered
   }
 
   /** False if it was interrupted, or has failed. */
-  async #confirm(): Promise<boolean> {
-    const proofs = [...this.#held.values()].map(({ input, user }) => input.fresh(user))
+  async #confirm(some: Iterable<Held>): Promise<boolean> {
+    const proofs = Array.from(some, ({ input, user }) => input.fresh(user))
     try {
       return (await this.#interrupt.unless(Promise.all([this.#owner.confirm(), ...proofs]))) !== undefined
     } catch {
@@ -226,15 +259,63 @@ export class LiveQuery {
     }
   }
 
+  get #ownCommitted(): number {
+    return this.#owner.commits.asOf(this.#owner.actor, undefined).committed
+  }
+
+  /** The inputs that may have other transactions now than in the newest run [committed-always-rises]. */
+  #overtaken(): ReadonlySet<Held> {
+    const isOvertaken = ([key, { input }]: readonly [string, Held]): boolean => {
+      const [read, now] = [this.#outcomes!.get(key), input.outcome!]
+      if (read === undefined) return false // The method has not awaited that read.
+      return read.committed !== now.committed || read.by !== now.by || !Number.isFinite(now.committed)
+    }
+    return new Set([...this.#held].filter(isOvertaken).map(([, held]) => held))
+  }
+
+  /** [busy-query-reads-cut]. False if the newest result must not be shown. `busy`: those that will probably have moved on. */
+  async #runAtCut(busy: ReadonlySet<Held>): Promise<boolean> {
+    const cut = await this.#owner.takeCut().catch(reasonOf)
+    this.#obstacle = `transactions keep changing its inputs${typeof cut === 'string' ? `, and ${cut}` : ''}`
+    if (typeof cut === 'string' || this.#phase === 'stopped') return false
+    const quiet = [...this.#held.values()].filter((held) => !busy.has(held))
+    // The method may await its reads one after the other.
+    for (const { input } of busy) this.#hold(input.source.at(cut))
+    if (!(await this.#confirm(quiet)) || this.#phase !== 'working') return false
+    const known = new Map<string, Outcome>()
+    for (const { input } of quiet)
+      if (input.outcome!.committed < cut) known.set(input.source.key, input.outcome!)
+      else this.#hold(input.source.at(cut))
+    return (await this.#runAgain({ cut, known })) && this.#highestCommitted < cut
+  }
+
+  get #highestCommitted(): number {
+    const { newest } = this.#feed.committed
+    return this.#outcomes!.values().reduce((most, read) => Math.max(most, read?.committed ?? 0), newest)
+  }
+
+  /** For the queries that read this one [committed-always-rises]. */
+  #countCommits(): void {
+    const { depth, cut, committed } = this.#feed
+    if (!depth) return
+    const inputs = Array.from(this.#outcomes!.values(), (read) => `${read?.by} ${read?.committed}`)
+    const counted = hash53(`${committed.newest} ${inputs}`)
+    if (counted === this.#counted) return
+    this.#counted = counted
+    // Infinity cannot travel, and only a reader of the cut can get it.
+    const highest = Math.min(this.#highestCommitted, Number.MAX_SAFE_INTEGER)
+    this.committed = cut === undefined ? Math.max(this.committed + 1, highest) : highest
+  }
+
   /** False if the feed has no newer result, and the query is still outdated. */
-  async #runAgain(): Promise<boolean> {
+  async #runAgain(atCut?: AtCut): Promise<boolean> {
     const { clock, read } = this.#owner
     await sleep(clock, Math.max(0, this.#restsUntil - clock.now())) // The changes that arrive together share a run.
     this.#restsUntil = clock.now() + PASS_MS
     let hasRun = false
     const work: WatchWork = async (run, whenDurable) => {
       if (this.#phase === 'stopped') return
-      const reading = this.#newReading(() => {})
+      const reading = this.#newReading(() => {}, atCut)
       this.#isOutdated = false
       this.#missed = []
       hasRun = await this.#finish(run(this.#feed, reading), reading, whenDurable)
@@ -264,10 +345,11 @@ export class LiveQuery {
     )
   }
 
-  #newReading(detach: () => void): Reading {
-    const { method, depth = 0 } = this.#feed
+  #newReading(detach: () => void, given?: AtCut): Reading {
+    const { method, depth = 0, cut } = this.#feed
+    const atCut = cut === undefined ? given : { cut }
     const title = `${this.#owner.actor}.${method}`
-    this.#reading = new Reading({ parts: this.#owner, title, depth, hold: this.#hold, detach })
+    this.#reading = new Reading({ parts: this.#owner, title, depth, atCut, hold: this.#hold, detach })
     this.#outcomes = this.#reading.outcomes
     return this.#reading
   }

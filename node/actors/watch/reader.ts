@@ -14,7 +14,7 @@ import { anySignal } from '../call/cancellation.ts'
 import { timeoutOf } from '../call/client.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
-import { type Follower, NOT_BEGUN } from './subscription.ts'
+import { type Commits, type Follower, NOT_BEGUN } from './subscription.ts'
 
 type State = WatchState<unknown>
 type Listener = (state: State) => void
@@ -26,6 +26,12 @@ export interface Following {
   /** Why no value has arrived, for error messages; or the whole error. */
   why(): string | Error
   stop(): void
+}
+
+/** The handle of an input of live queries. */
+export interface FollowedInput extends Following {
+  /** Those in the last state that the listener has got. */
+  commits(): Commits
 }
 
 /** See {@link Reader.relay}. */

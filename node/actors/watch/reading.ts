@@ -36,12 +36,20 @@ export interface HeldInput {
   joining: Promise<void> | undefined
 }
 
+export interface AtCut {
+  readonly cut: number
+  /** By the keys of their inputs. Undefined if the query follows no inputs, because it is itself read at that cut. */
+  readonly known?: ReadonlyMap<string, Outcome>
+}
+
 export interface ReadingInit {
   readonly parts: ReadingParts
   /** The watched method, for errors. */
   readonly title: string
   /** See {@link Query.depth}. */
   readonly depth: number
+  /** If the run reads at a cut: its stamp, and the outcomes that are known to be of that cut. */
+  readonly atCut: AtCut | undefined
   readonly hold: (source: Source) => HeldInput
   /** The run may take long. Can be called again. */
   readonly detach: () => void
@@ -63,6 +71,10 @@ export class Reading implements WatchedReads {
 
   constructor(init: ReadingInit) {
     this.#init = init
+  }
+
+  get cut(): number | undefined {
+    return this.#init.atCut?.cut
   }
 
   /** Call it when the method begins. */
@@ -106,11 +118,11 @@ export class Reading implements WatchedReads {
   }
 
   async state(actor: ActorKey, info: TypeInfo | undefined): Promise<Uint8Array> {
-    return (await this.#read(this.#init.parts.inputs.ofState(actor, info))).bytes
+    return (await this.#read(this.#init.parts.inputs.ofState({ actor, info }))).bytes
   }
 
   async #read(source: Source): Promise<Outcome> {
-    const { parts, title, hold } = this.#init
+    const { parts, title, hold, atCut } = this.#init
     const { outcomes } = this
     if (this.cancellation.isCancelled) throw this.#cancelled()
     if (outcomes.size >= MOST_INPUTS && !outcomes.has(source.key))
@@ -119,9 +131,11 @@ export class Reading implements WatchedReads {
       )
     this.detach()
     outcomes.set(source.key, outcomes.get(source.key))
-    const { input, joining } = hold(source)
-    if (joining !== undefined) await this.#wait(joining)
-    const outcome = outcomes.get(source.key) ?? input.outcome!
+    if (atCut?.known) hold(source) // The query needs its changes after the cut.
+    const known = atCut?.known?.get(source.key)
+    const held = known ? undefined : hold(atCut ? source.at(atCut.cut) : source)
+    if (held?.joining !== undefined) await this.#wait(held.joining)
+    const outcome = outcomes.get(source.key) ?? known ?? held!.input.outcome!
     outcomes.set(source.key, outcome)
     if (outcome.error !== undefined) throw fromFrame(outcome.error, parts.makeRef)
     return outcome

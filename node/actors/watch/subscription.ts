@@ -46,6 +46,16 @@ export const NOT_BEGUN: WatchState<never> = {
   restarts: 0,
 }
 
+/** Tells which transactions a result has. Two results have the same ones if both fields are equal (recent-commits.ts). */
+export interface Commits {
+  /** No lower than their commit stamps. Infinity if they are not known. */
+  readonly committed: number
+  /** Who has counted them. */
+  readonly by: string
+}
+
+export const NO_COMMITS: Commits = { committed: 0, by: '' }
+
 export interface Follower {
   /** Gets its share of the time that the method has taken. */
   readonly onCost: ((ms: number, inputBytes?: number) => void) | undefined
@@ -77,6 +87,8 @@ interface Stream {
 }
 
 export class Subscription {
+  /** Those in the value, or in the error with which it has ended. */
+  commits = NO_COMMITS
   readonly #init: SubscriptionInit
   /** With the ask that each needs [first-value-is-fresh]. */
   readonly #followers = new Map<Follower, number>()
@@ -159,6 +171,7 @@ export class Subscription {
       if (this.#state.live) this.#publish({ live: false }) // [live-needs-proof]
     } else if (frame.kind === 'over') {
       this.#charge(frame.costUs)
+      if (frame.error) this.commits = { committed: frame.committed ?? 0, by: stream.owner }
       if (frame.error?.code === 'NOT_FOUND' && frame.error.kind === 'mesh' && this.#origin)
         return this.end(wasDeleted(this.#init.target)) // [watch-targets-incarnation]
       if (frame.error !== undefined) return this.end(fromFrame(frame.error, this.#init.services.makeRef))
@@ -307,6 +320,7 @@ export class Subscription {
     const isNew = !before.hasValue || isRestart || !Object.is(value, before.value)
     if (isNew || stream.got === 0)
       this.#origin = isStandIn(update) ? undefined : { incarnation, record, losses }
+    this.commits = { committed: update.committed ?? 0, by: stream.token }
     stream.got = update.n
     this.#digest = undefined
     this.#isSuspect = false

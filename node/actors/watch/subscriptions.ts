@@ -26,8 +26,15 @@ import {
   WATCH_SERVICE,
 } from '../messages/watch-frames.ts'
 import type { HostedWatches } from './hosted-watches.ts'
-import type { Following, Relay } from './reader.ts'
-import { type Follower, NOT_BEGUN, Subscription, type SubscriptionInit, TICK_MS } from './subscription.ts'
+import type { FollowedInput, Following, Relay } from './reader.ts'
+import {
+  type Follower,
+  NO_COMMITS,
+  NOT_BEGUN,
+  Subscription,
+  type SubscriptionInit,
+  TICK_MS,
+} from './subscription.ts'
 
 export class Subscriptions {
   readonly #services: CallServices
@@ -87,7 +94,7 @@ export class Subscriptions {
     hear: Follower['hear'],
     relay: Relay | undefined,
     present?: SubscriptionInit['present'],
-  ): Following {
+  ): FollowedInput {
     // The span lasts until the first value.
     let span = tracing.tracer?.call({ type: target.type, method: query.method })
     const endSpan = (error: unknown): void => {
@@ -113,6 +120,7 @@ export class Subscriptions {
     return {
       fresh: () => outside(() => subscription?.fresh(follower, relay === undefined) ?? Promise.resolve()),
       why: () => subscription?.why ?? '',
+      commits: () => subscription?.commits ?? NO_COMMITS,
       stop: () => {
         endSpan(undefined)
         outside(() => subscription?.remove(follower))

@@ -37,9 +37,8 @@ import {
 } from '../messages/watch-frames.ts'
 import { type ActorEntry, isStandIn } from '../type/actor-entry.ts'
 import { Edition, Feed, type FeedLimits } from './feed.ts'
-import { LiveQuery, PASS_MS, type QueryOwner, type WatchWork } from './live-query.ts'
+import { LiveQuery, type LiveQueryParts, PASS_MS, type QueryOwner, type WatchWork } from './live-query.ts'
 import { Attendance } from './presence.ts'
-import type { ReadingParts } from './reading.ts'
 import type { WatchMemory } from './watch-memory.ts'
 
 /** A smaller cost gets no update of its own, and waits for the next beat. */
@@ -98,7 +97,7 @@ export interface Stream {
   silentBeats: number
 }
 
-export interface WatchedActorInit extends FeedLimits, ReadingParts {
+export interface WatchedActorInit extends FeedLimits, LiveQueryParts {
   readonly entry: ActorEntry
   readonly actor: Watchable
   readonly clock: Clock
@@ -324,6 +323,7 @@ export class WatchedActor {
         isQuery: true as const,
         inputBytes: Math.ceil(query.inputBytes / this.#streams.get(feed)!.size),
       }),
+      ...(feed.depth && { committed: feed.committed.shown }),
       ...costOf(stream),
     }
     if (proven === stream.asked) stream.askedMs = 0
@@ -532,6 +532,7 @@ export class WatchedActor {
 
   #show(feed: Feed, chargedMs: number, askedMs: number): void {
     feed.shown = feed.newest
+    feed.committed.shown = this.#queryOf(feed)?.committed ?? feed.committed.newest
     for (const stream of this.#streams.get(feed) ?? [])
       if (stream.asked > stream.answered) stream.askedMs += askedMs
     this.#charge(feed, chargedMs)
