@@ -291,6 +291,7 @@ export class Runtime {
     this.#subscriptions = new Subscriptions(services, () => this.#hosting.watches)
     this.kv = new KeyValue({
       ...services,
+      makeRef: this.#client.makeRefOfCaller,
       call: (shard, method, args, options) =>
         this.#client.call(this.#target(KV_TYPE, shard), method, args, options),
       watch: (shard, ...watched) => this.#watch(this.#target(KV_TYPE, shard), ...watched),
@@ -358,7 +359,7 @@ export class Runtime {
       {
         ...parts,
         services: init.services,
-        actor: this.#actor,
+        actor: this.ref.bind(this),
         onConsume: init.harness?.onConsume,
         reader: ({ info }, after) => this.queries.reader(info, after),
         call: (type, method, args, timeoutMs = NO_LIMIT_MS) =>

@@ -151,7 +151,7 @@ export interface ActorContext<Present = unknown> {
    */
   randomUUID(): string
   /**
-   * A reference to another actor. Calls through it belong to the running call, as do calls through a node's references.
+   * A reference to another actor. Calls and sends through it belong to the running call and its transaction, also from a callback.
    * They leave when the changes that the method has seen are durable. If the method is retried, they return their first
    * results and are not executed again. Unlike those through a node, they share the method's signal and time limit.
    */
@@ -164,7 +164,7 @@ export interface ActorContext<Present = unknown> {
   readonly present: ReadonlyMap<string, Present>
   /** The `services` of this peer, such as a mail client. They are never stored. Throws StateError if it has none. */
   readonly services: Services
-  /** The key-value store of the mesh, the same as `node.kv`. */
+  /** The key-value store of the mesh, like `node.kv`, but as a part of the running call and its transaction. */
   readonly kv: KeyValueStore
   /**
    * Like `node.index`. A query sees the earlier calls of this actor, but not the changes of the running one. Fails with
@@ -296,11 +296,11 @@ export type AnySendRef = { readonly [method: string]: (...args: unknown[]) => Pr
 
 export interface WithSend<Methods> {
   /**
-   * One-way calls. Inside a method of an actor they are durable: `ref.send.method(…)` resolves at once, and the call
+   * One-way calls. Through the references of a method they are durable: `ref.send.method(…)` resolves at once, and the call
    * becomes part of the running call's change. It leaves once that change is durable, and takes effect exactly once, in
    * order per target, whatever fails in between. A method that throws has sent nothing. Rejects with TASK_QUEUE_FULL.
    *
-   * Elsewhere, a send is a call for whose answer nobody waits, and it does not outlive the process. The event
+   * Through those of the node, a send is a call for whose answer nobody waits, and it does not outlive the process. The event
    * `send:failed` reports sends that failed.
    */
   readonly send: Methods

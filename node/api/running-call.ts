@@ -113,7 +113,7 @@ class Entry extends AsyncResource {}
 const begin = (): AsyncResource => new Entry('ActorCall')
 
 /** Whether {@link runAs} has called the running code itself. False in the callbacks and promises that inherit its context. */
-const isCalledDirectly = (): boolean => executionAsyncResource() instanceof Entry
+export const isCalledDirectly = (): boolean => executionAsyncResource() instanceof Entry
 
 /**
  * Whether the running code may have inherited its context from something that many use, such as a socket. A promise
@@ -125,9 +125,6 @@ export function isSharable(): boolean {
   const isTimer = ['Timeout', 'Immediate'].includes(resource.constructor?.name)
   return executionAsyncId() !== 0 && !isSingle && !isTimer
 }
-
-/** Whether the asynchronous context may only say who has opened a connection, and not whose code runs. */
-export const mayBeSharedCallback = (): boolean => !isCalledDirectly() && isSharable()
 
 /**
  * Runs `work` as part of `call`, in a fresh async context. Actors run amid the app's code and other calls, so

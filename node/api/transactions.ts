@@ -22,7 +22,7 @@ export interface Transaction {
     options?: CallOptions,
   ): Promise<unknown>
   readonly index: IndexOf
-  readonly kv: Omit<KeyValueStore, 'watch'>
+  readonly kv: KeyValueStore
   hasActor(type: ActorClass | string, name: string): Promise<boolean>
   createActor(type: ActorClass | string, name: string, options?: CreateOptions): Promise<void>
   deleteActor(type: ActorClass | string, name: string, options?: Omit<DeleteOptions, 'force'>): Promise<void>

@@ -12,14 +12,15 @@ import { parseActorKey } from '../../mesh/ids.ts'
 import { shardNumberOf } from '../../mesh/registry/shard-table.ts'
 import { CULPRITS, type Culprits } from '../actors/activation/culprits.ts'
 import { checkedAddress } from '../actors/archive/archive-reader.ts'
-import { noteBypass } from '../actors/call/bypass.ts'
+import { Bypass } from '../actors/call/bypass.ts'
 import { about } from '../actors/call/call-errors.ts'
 import { encodedWithin, throwHere } from '../actors/call/client.ts'
 import { feedLoops, type OpenFeed, onceEach } from '../actors/call/feed-loops.ts'
 import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../actors/call/index-ref.ts'
 import { checkedOptions, makeRef } from '../actors/call/ref.ts'
-import { currentScope, refuseLateCall } from '../actors/call/scope.ts'
+import { asNode, currentScope, OF_NODE } from '../actors/call/scope.ts'
 import { makeTarget, type Target } from '../actors/call/target.ts'
+import { indexThrough, kvThrough } from '../actors/call/through.ts'
 import { watchStrayErrors } from '../actors/execute/stray-errors.ts'
 import { KeyValue } from '../actors/kv/kv.ts'
 import { typeOfError } from '../actors/messages/error-type.ts'
@@ -36,6 +37,7 @@ import type { CallOptions } from '../api/call-options.ts'
 import { CLOSE } from '../api/close.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { Change, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../api/indexes.ts'
+import type { KeyValueStore } from '../api/kv.ts'
 import type { LeaveOutcome, MeshNode, NodeEvents, NodeOptions } from '../api/node.ts'
 import type { RestoreActorsOptions } from '../api/restoring.ts'
 import { outside } from '../api/running-call.ts'
@@ -82,7 +84,7 @@ export async function createNode(options: NodeOptions): Promise<ReloadableNode> 
 
 class ProcessNode {
   readonly dataDir: string
-  readonly kv: KeyValue
+  readonly kv: KeyValueStore
   readonly [CLIENT_BYTES]: number
   readonly #forwarder: Forwarder
   readonly #holders: Holders
@@ -115,7 +117,7 @@ class ProcessNode {
       ...VIEWED.map((name) => [name, () => node.#viewed(name)]),
       ...Object.keys(METHODS).map((name) => [
         name,
-        (...args: unknown[]) => node.#method(name as Method, args),
+        (...args: unknown[]) => asNode(() => node.#method(name as Method, args)),
       ]),
     ]) as Pick<MeshNode, Viewed | Method>
     return Object.assign(node, methods)
@@ -136,13 +138,14 @@ class ProcessNode {
     }
     this.#tenancy = new Tenancy(options, this.#forTenancy)
     this.#shown = this.#tenancy
-    this.kv = new KeyValue({
+    const kv = new KeyValue({
       call: (shard, ...call) => this.#call(this.#target(KV_TYPE, shard), ...call),
       watch: (shard, ...watch) => this.#watch(this.#target(KV_TYPE, shard), ...watch),
-      makeRef,
+      makeRef: ({ type, name, init }) => this.#refTo({ ...this.#target(type, name), init, isOfNode: true }),
       clock: realClock,
       closed: () => forwarder.isClosed,
     })
+    this.kv = kvThrough(kv, OF_NODE)
   }
 
   // Its life
@@ -222,9 +225,8 @@ class ProcessNode {
         `${request.what} comes from an actor that does not run on this node, or has left it. Use this.context in an actor`,
         { executed: 'no' },
       )
-    if (request.to !== undefined) refuseLateCall()
     const run = currentRun()
-    if (run === undefined && request.to !== undefined) noteBypass(request.to)
+    if (run === undefined && request.to !== undefined) Bypass.note(request.to)
     try {
       return await this.#forwarder.ask({ ...request, run })
     } catch (error) {
@@ -424,7 +426,7 @@ class ProcessNode {
     const named = (channel: Channel) => ({ type: this.#queried(given, channel), index })
     const select = (selection: Selection | undefined, options: QueryOptions) => () =>
       this.#forward({ kind: 'select', what, options, body: (channel) => ({ ...named(channel), selection }) })
-    return makeIndexRef({
+    const ref = makeIndexRef({
       select: (selection, options) =>
         this.#either((peer) => at(peer).select(selection, options), select(selection, options)),
       status: (options) => this.#either((peer) => at(peer).status(options), select(undefined, options)),
@@ -436,11 +438,12 @@ class ProcessNode {
         return currentRun() && (this.#forward({ kind: 'changedRows', what, body: named }) as never)
       },
     })
+    return indexThrough(ref, OF_NODE)
   }) as IndexOf
 
   readonly states = ((given: Type, all: Iterable<string>, options: QueryOptions = {}) =>
     this.#either(
-      (peer) => peer.states(given as never, all, options),
+      (peer) => asNode(() => peer.states(given as never, all, options)),
       () => {
         const { type } = queriedType(this.#tenancy.types, given)
         const names = namesIn(type, all)

@@ -11,12 +11,13 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { decodeUser } from '../../checkpoint/records/codec.ts'
-import { noteBypass } from '../actors/call/bypass.ts'
+import { Bypass } from '../actors/call/bypass.ts'
 import { timeoutOf } from '../actors/call/client.ts'
 import { encodeArguments } from '../actors/call/target.ts'
+import type { Enter } from '../actors/call/through.ts'
 import { type Commit, checkTransaction } from '../actors/transaction/app-transactions.ts'
 import { notInTime } from '../actors/transaction/limits.ts'
-import { type Enter, runWithTx, type TxParts } from '../actors/transaction/tx.ts'
+import { runWithTx, type TxParts } from '../actors/transaction/tx.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import { MeshError } from '../api/errors.ts'
 import { running } from '../api/running-call.ts'
@@ -40,7 +41,7 @@ export async function forwardTransaction<Result>(
 ): Promise<Result> {
   checkTransaction(work, options)
   const deadline = performance.now() + timeoutOf(options)
-  noteBypass('node.transaction')
+  Bypass.note('node.transaction')
   const inApp = AsyncLocalStorage.snapshot()
   const isKeyed = options.idempotencyKey !== undefined
   let channel: Channel

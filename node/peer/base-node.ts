@@ -4,6 +4,8 @@ import { type MigrationStatus, migrationsIn } from '../../mesh/registry/migratio
 import type { Report } from '../../mesh/registry/types.ts'
 import { CULPRITS, type Culprits } from '../actors/activation/culprits.ts'
 import { deleteType } from '../actors/admin/lifecycle.ts'
+import { OF_NODE } from '../actors/call/scope.ts'
+import { indexThrough, kvThrough } from '../actors/call/through.ts'
 import { resumeMesh } from '../actors/task-queue/pause.ts'
 import { refuseReserved } from '../actors/type/reserved.ts'
 import type { ActorClass, AnyActor, AnyRef, DeactivateReason, RefOf, StateOf } from '../api/actor.ts'
@@ -112,7 +114,7 @@ export abstract class BaseNode {
   }
 
   get kv(): KeyValueStore {
-    return this.#parts.runtime.kv
+    return kvThrough(this.#parts.runtime.kv, OF_NODE)
   }
 
   get services(): Services {
@@ -135,7 +137,8 @@ export abstract class BaseNode {
     return this.#parts.runtime.has(type, name)
   }
   get index(): IndexOf {
-    return this.#parts.runtime.index
+    return ((type: string, name: string) =>
+      indexThrough(this.#parts.runtime.index(type, name), OF_NODE)) as IndexOf
   }
   get states(): StatesOf {
     return this.#parts.runtime.queries.states

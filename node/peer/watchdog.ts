@@ -5,7 +5,7 @@
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { isMainThread, Worker } from 'node:worker_threads'
-import { mayBeSharedCallback, running } from '../api/running-call.ts'
+import { isCalledDirectly, isSharable, running } from '../api/running-call.ts'
 
 const CHANNEL = 'actor-mesh:watchdog'
 const BEAT_MS = 100
@@ -46,7 +46,8 @@ const tell = (): boolean => [...listeners.keys()].map((listener) => listener()).
  * connection, which is no evidence against it.
  */
 function exiting(): void {
-  if (!mayBeSharedCallback() && tell()) Atomics.wait(shared.beats, 0, shared.beats[0]!, LINGER_MS)
+  const isEvidence = isCalledDirectly() || !isSharable()
+  if (isEvidence && tell()) Atomics.wait(shared.beats, 0, shared.beats[0]!, LINGER_MS)
 }
 
 function start(failed: (error: unknown) => void): () => void {

@@ -1,6 +1,7 @@
 // Gives the actors of test meshes the time of their mesh in `Date.now()` and `new Date()`. While a mesh is open, the
 // global Date is a proxy of the one before. All other code gets the answers of that one, be it real or fake.
 
+import { Context } from '../../node/actors/execute/context.ts'
 import type { AnyActor } from '../../node/api/actor.ts'
 import type { KeyValueStore } from '../../node/api/kv.ts'
 import { running } from '../../node/api/running-call.ts'
@@ -44,7 +45,8 @@ export function rests(mesh: Dated): void {
 function actorTime(): number | undefined {
   const call = running.getStore()
   if (call === undefined) return undefined
-  const mesh = 'owner' in call ? meshes.get((call.owner as AnyActor).context?.kv) : acting
+  const ofActor = ({ context }: AnyActor) => context && meshes.get(Context.sharedKv(context as Context))
+  const mesh = 'owner' in call ? ofActor(call.owner as AnyActor) : acting
   return mesh !== undefined && open.has(mesh) ? mesh.now : undefined
 }
 

@@ -3,6 +3,7 @@
 import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import { type ActorKey, typeOfActor } from '../../mesh/ids.ts'
 import type { Invoke } from '../../node/actors/call/ref.ts'
+import { asNode } from '../../node/actors/call/scope.ts'
 import { Runtime, type RuntimeInit } from '../../node/actors/runtime.ts'
 import { isReserved } from '../../node/actors/type/reserved.ts'
 import type { ActorClass, ActorClasses, DeactivateReason } from '../../node/api/actor.ts'
@@ -54,6 +55,17 @@ const missing = (method: string) => (): Promise<never> =>
       `${method} needs real peers, and a test mesh has none. Use createNode, or createTestnet from actor-mesh/testnet`,
     ),
   )
+
+/** As at a real node [node-is-never-undone]. `transaction` has to see the method that calls it, to refuse that. */
+const besideTransactions = (node: PeerNode): PeerNode =>
+  new Proxy(node, {
+    get(target, name) {
+      const member: unknown = Reflect.get(target, name)
+      if (typeof member !== 'function' || name === 'constructor') return member
+      if (name === 'transaction') return member.bind(target)
+      return (...args: unknown[]) => asNode(() => member.apply(target, args))
+    },
+  })
 
 export class PeerNode extends BaseNode implements MeshNode {
   readonly dataDir = ''
@@ -150,10 +162,10 @@ export class PeerNode extends BaseNode implements MeshNode {
     this.peer = peer
     this.runtime = runtime
     this.events = events
-    this.#kv = driven(wait, runtime.kv, 'call', 'watch')
+    this.#kv = driven(wait, super.kv, 'call', 'watch')
     this.#wait = wait
     this.#wrap = wrap
-    this.forApp = driven(wait, this, 'call', 'watch')
+    this.forApp = driven(wait, besideTransactions(this), 'call', 'watch')
     this.#kill = () => {
       kill()
       // In a later turn, so that the runtime's own errors come first: they say whether a call may have run.

@@ -186,15 +186,17 @@ describe.each([false, true])('a name stays stopped until it is created (onActiva
     const { mesh, app, room, stop } = await stage({}, greets)
     await stop()
     const reopen = (aborts: boolean) =>
-      app.transactions.run(async () => {
-        await app.create('Room', 'x')
-        await room.post()
-        await app.ref('Room', 'z').post!()
+      app.transactions.run(async (tx) => {
+        await tx.createActor('Room', 'x')
+        await tx.actor('Room', 'x').post!()
+        await tx.actor('Room', 'z').post!()
         if (aborts) throw new Error('not now')
       })
     await expect(mesh.await(reopen(true))).rejects.toThrow('not now')
     await expect(mesh.await(room.post())).rejects.toThrow('stopped')
-    await expect(mesh.await(app.transactions.run(() => room.post()))).rejects.toThrow('stopped')
+    await expect(mesh.await(app.transactions.run((tx) => tx.actor('Room', 'x').post!()))).rejects.toThrow(
+      'stopped',
+    )
     await mesh.await(reopen(false))
     expect(await mesh.await(room.count())).toBe(1)
   })

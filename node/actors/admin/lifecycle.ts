@@ -9,7 +9,7 @@ import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { checkHost } from '../../driver/rights.ts'
 import type { AdminCallOptions } from '../activation/system-calls.ts'
 import { noSuchActor } from '../call/call-errors.ts'
-import { currentScope, refuseLateCall } from '../call/scope.ts'
+import { currentScope } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import type { DeadLetters } from '../system/dead-letters.ts'
@@ -32,15 +32,10 @@ export async function adminCall(
 ): Promise<void> {
   const { key } = target
   checkHost(mesh, method === CREATE ? 'creating an actor without a call' : 'ending or restarting an actor')
-  const { transaction } = currentScope() ?? {}
-  if (transaction === undefined) refuseLateCall()
-  else if (force && method === DELETE) throw cannotTakePart(`Deleting ${key} with force`, 'Leave force out')
-  else if (method === DELETE && currentScope()!.chain.includes(key))
-    throw cannotTakePart(
-      `Deleting ${key} while its method runs`,
-      'Use this.context.deleteSelf() in that method',
-    )
-  else return void (await client.call(target, method, [{ force, keepName }], {}, 'system'))
+  if (currentScope()?.transaction) {
+    if (force && method === DELETE) throw cannotTakePart(`Deleting ${key} with force`, 'Leave force out')
+    return void (await client.call(target, method, [{ force, keepName }], {}, 'system'))
+  }
   if (method !== CREATE && !mesh.registry?.shards.of(key)?.owner) {
     await mesh.catchUp(timeoutMs)
     const shard = mesh.registry!.shards.of(key)

@@ -5,8 +5,10 @@ import { isBytes, isError } from '../../../checkpoint/realms.ts'
 import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
+import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import {
   BadInputError,
@@ -26,7 +28,7 @@ import type { ErrorAnswer } from '../messages/frames.ts'
 import type { Query } from '../messages/watch-frames.ts'
 import { CONSUMERS_TYPE, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
-import { noteBypass } from './bypass.ts'
+import { Bypass } from './bypass.ts'
 import { about, cancelled, tooDeep, tooManyCalls, tooManyNestedCalls } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
@@ -35,9 +37,11 @@ import { type InternalOptions, ON_COST } from './internal-options.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { REFUSAL_PAUSE_MS } from './outage.ts'
 import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
-import { type CallScope, currentScope, refuseLateCall } from './scope.ts'
+import { madeThrough } from './ref.ts'
+import { asNode, type CallScope, currentScope, isTransactingMethod, withoutScope } from './scope.ts'
 import type { Target } from './target.ts'
 import { encodeArguments } from './target.ts'
+import { through } from './through.ts'
 import { Unanswered } from './unanswered.ts'
 import type { Waits } from './waits.ts'
 import { CallWindow, type Leave } from './window.ts'
@@ -142,13 +146,19 @@ export class Client {
       // The caller's own code makes this promise, so an unhandled rejection belongs to the caller
       // (execute/stray-errors.ts).
       return this.#begin(target, method, args, options, how).then(
-        ({ result }) => decodeUser(result, this.#services.makeRef),
+        ({ result }) => decodeUser(result, target.isOfNode ? this.#makeRefOfNode : this.makeRefOfCaller),
         throwHere,
       )
     } catch (error) {
       return Promise.reject(error)
     }
   }
+
+  /** For the references in a result, which belong to whoever has asked. */
+  readonly makeRefOfCaller: MakeRef = (referent) =>
+    currentScope()?.own(this.#services.makeRef(referent) as AnyRef) ?? this.#makeRefOfNode(referent)
+
+  readonly #makeRefOfNode: MakeRef = (referent) => ofNode(this.#services.makeRef(referent) as AnyRef)
 
   /** Same as `call`, with an encoded result. */
   async callBytes(
@@ -170,8 +180,9 @@ export class Client {
   ): Promise<Pick<Result, 'result'>> {
     try {
       const scope = currentScope()
-      if (scope === undefined) refuseLateCall()
-      if (scope === undefined) noteBypass(target.key)
+      if (scope === undefined) Bypass.note(target.key)
+      else if (target.isOfNode && isTransactingMethod(scope))
+        return withoutScope(() => this.#begin(target, method, args, options, how)) // [node-is-never-undone]
       if (scope?.watched && how === 'call')
         return scope.watched
           .call(target, this.queryOf(target, method, args), options.mustExist === true)
@@ -274,7 +285,7 @@ export class Client {
   }
 
   /**
-   * Makes a one-way call. Inside a method, it becomes part of the actor's task queue, and this resolves when it is there.
+   * Makes a one-way call. Through a method's own reference, it becomes part of the actor's task queue, and this resolves when it is there.
    * Elsewhere it is sent at once, and nobody waits for its answer. So neither has a time limit.
    * `ended` is called when the send is in that queue, has been answered, or has failed.
    */
@@ -286,6 +297,8 @@ export class Client {
     ended = nothing,
   ): Promise<void> {
     const scope = currentScope()
+    if (scope !== undefined && target.isOfNode && scope.chain.length > 0)
+      return withoutScope(() => this.send(target, method, args, options, ended)) // [node-is-never-undone]
     if (scope !== undefined)
       return scope.sending((taskQueue) => {
         checkSendOptions(options, `${target.key}.${method}`)
@@ -293,8 +306,7 @@ export class Client {
         taskQueue.send(target, method, this.#encode(target, method, args))
         ended()
       })
-    refuseLateCall()
-    noteBypass(target.key)
+    Bypass.note(target.key)
     checkSendOptions(options, `${target.key}.${method}`)
     const prepared = this.#prepare(undefined, 'call', target, method, args, {
       ...options,
@@ -559,6 +571,13 @@ const executedBefore = (scope: CallScope | undefined): Executed => (scope?.calls
  * A chain of calls can return to an actor that does not have to wait. With this many returns, it is probably endless.
  */
 const MOST_RETURNS = 32
+
+/** A reference that the app has got in a result is like one from `node.actor` [node-is-never-undone]. */
+const ofNode = (ref: AnyRef): AnyRef =>
+  madeThrough(
+    ref,
+    through((start, awaited) => (awaited === undefined ? withoutScope(start) : asNode(start))),
+  )
 
 const nothing = (): void => {}
 

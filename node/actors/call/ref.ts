@@ -10,6 +10,7 @@ import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Presence, PresenceIdentity, Watch } from '../../api/watch.ts'
+import type { Through } from './through.ts'
 
 /** The operations behind a reference. */
 export interface Invoke {
@@ -33,11 +34,6 @@ export const NOT_METHODS: ReadonlySet<string> = new Set([
   '__proto__',
 ])
 
-/** Runs the start of what a reference does. `awaited`: the actor whose answer is needed; undefined for a send. */
-interface Through {
-  request(start: () => Promise<unknown>, awaited: ActorKey | undefined): Promise<unknown>
-  watch(start: () => Watch<unknown>, awaited: ActorKey): Watch<unknown>
-}
 const THROUGH = Symbol('through')
 
 /** The same reference, whose calls, sends and watches start inside `through`. */
@@ -46,7 +42,7 @@ export const madeThrough = (ref: AnyRef, through: Through): AnyRef => Reflect.ge
 const passing = (invoke: Invoke, key: ActorKey, through: Through): Invoke => ({
   ...invoke,
   call: (...call) => through.request(() => invoke.call(...call), key),
-  send: (...send) => through.request(() => invoke.send(...send), undefined) as Promise<void>,
+  send: (...send) => through.request(() => invoke.send(...send)) as Promise<void>,
   watch: (...watch) => through.watch(() => invoke.watch(...watch), key),
 })
 

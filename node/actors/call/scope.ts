@@ -1,15 +1,20 @@
 // The scope of the running code: the call to which it belongs. It leads `this.state` to the call's own draft, and gives
 // the calls to other actors their IDs. Timers and promises that a method leaves behind still run in its scope, which is
 // then closed. So their errors can be attributed to the actor (stray-errors.ts).
+//
+// The asynchronous context names the scope, and a batcher passes that on to the requests of strangers.
+//
+// - [node-is-never-undone] A request through the node joins nothing that a method could take back: neither its transaction,
+//   nor its outbox.
 
 import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import type { AnyRef } from '../../api/actor.ts'
 import { MeshUnavailableError, StateError } from '../../api/errors.ts'
 import type { IndexRow } from '../../api/indexes.ts'
 import {
   type AlarmsView,
-  mayBeSharedCallback,
   type Origin,
   type RunningCall,
   runAs,
@@ -27,10 +32,12 @@ import { toFrame } from '../messages/remote-error.ts'
 import type { Attempt } from '../messages/transaction-frames.ts'
 import type { Query } from '../messages/watch-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import { Bypass } from './bypass.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import { Cancellation } from './cancellation.ts'
 import type { NestedCall, NestedCalls } from './nested-calls.ts'
 import type { Target } from './target.ts'
+import { through } from './through.ts'
 import type { Waits } from './waits.ts'
 
 /** The scope of the running code; undefined outside of methods, and after the method returned. */
@@ -38,6 +45,22 @@ export function currentScope(): CallScope | undefined {
   const call = runningCall()
   return call instanceof CallScope ? call : undefined
 }
+
+/** Whether the scope is that of a method in a transaction. Only `tx` enters the scope of a function, which has no chain. */
+export const isTransactingMethod = (scope: CallScope | undefined): boolean =>
+  scope?.transaction !== undefined && scope.chain.length > 0
+
+/** Leaves the scope, and keeps the rest of the asynchronous context. */
+export const withoutScope = <T>(start: () => T): T => running.run(undefined, start)
+
+/** Starts a request through the node [node-is-never-undone]. */
+export const asNode = <T>(start: () => T): T =>
+  isTransactingMethod(currentScope()) ? withoutScope(start) : start()
+
+export const OF_NODE = through(asNode)
+
+/** The key of a method of every actor's context, which ties a reference to one of its calls (execute/context.ts). */
+export const OWN_REF = Symbol('own reference')
 
 /** The error handler of the object whose code runs, or which started it. Undefined for code of the app. */
 export const currentStrayed = (): Strayed | undefined => running.getStore()?.strayed
@@ -105,17 +128,9 @@ export interface WatchedReads {
   state(actor: ActorKey, info: TypeInfo | undefined): Promise<Uint8Array>
 }
 
-/** Throws for code that a transaction has left behind without committing. Its calls would take effect by themselves. */
-export function refuseLateCall(): void {
-  const call = running.getStore()
-  if (call?.open !== false || !(call instanceof CallScope)) return
-  if (call.transaction?.isCommitted !== false || mayBeSharedCallback()) return
-  throw lateCall()
-}
-
-const lateCall = (): StateError =>
+export const lateCall = (): StateError =>
   new StateError(
-    'this call comes from code of a transaction that has returned or failed, so it is not made. Await all work inside the transaction, or use ref.send',
+    'this request comes from a transaction whose code has returned or failed, so it is not made. Await all work inside the transaction, or use ref.send. Afterwards, take new references from the node or from this.context',
   )
 
 type Outbox = Pick<TaskQueueView, 'send'>
@@ -166,6 +181,8 @@ export class CallScope implements RunningCall {
   readonly draft: CallState | undefined
   readonly calls: NestedCalls | undefined
   readonly transaction: InTransaction | undefined
+  /** Defined in a transaction. */
+  readonly bypass: Bypass | undefined
   readonly watched: WatchedReads | undefined
   readonly #outbox: Outbox | undefined
   readonly seed: (() => Seed) | undefined
@@ -194,6 +211,7 @@ export class CallScope implements RunningCall {
     this.calls = init.calls
     this.transaction = init.transaction
     if (init.transaction) init.transaction.draft = draft
+    this.bypass = init.transaction && new Bypass()
     this.watched = init.watched
     this.#outbox = init.outbox
     this.seed = init.seed
@@ -214,8 +232,16 @@ export class CallScope implements RunningCall {
   }
 
   run<T>(work: () => T): T {
+    const { bypass } = this
     const span = this.#span
-    return runAs(this, span === undefined ? work : () => span.within(work))
+    const watched = bypass === undefined ? work : () => bypass.watch(work)
+    return runAs(this, span === undefined ? watched : () => span.within(watched))
+  }
+
+  /** The same reference, as one that this call has made. The function of a transaction has no actor, and `tx` does that. */
+  own(ref: AnyRef): AnyRef {
+    const { context } = this.owner as { context?: { [OWN_REF](ref: AnyRef, maker: CallScope): AnyRef } }
+    return context?.[OWN_REF](ref, this) ?? ref
   }
 
   /** Returns the task queue if the method may change it. `what`: the intended action, for the error. */

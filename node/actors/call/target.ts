@@ -18,7 +18,7 @@ export interface Target {
   readonly init: Uint8Array
   /**
    * The reference came from `node.actor`, so many methods may share it, as in a batcher. Its calls inherit neither the
-   * signal nor the deadline of the method that happens to make them.
+   * signal nor the deadline of the method that happens to make them, and it cannot undo them [node-is-never-undone].
    */
   readonly isOfNode?: true
 }

@@ -7,9 +7,10 @@ import type { KeyValueStore } from '../../api/kv.ts'
 import { callFor, OWN_CALL } from '../../api/running-call.ts'
 import { needed, type Services } from '../../api/services.ts'
 import { madeThrough } from '../call/ref.ts'
-import { besideCalls, type CallScope, refuseLateCall } from '../call/scope.ts'
+import { type CallScope, OWN_REF } from '../call/scope.ts'
+import { indexThrough, kvThrough } from '../call/through.ts'
 import { idOf, signalOf, timeOf } from './instance.ts'
-import { callOf, namedCall, writingCall } from './open-calls.ts'
+import { callOf, namedCall, throughCall } from './open-calls.ts'
 
 /** The part of a context that is plain data, and can be sent to a worker. */
 export interface ContextData {
@@ -41,7 +42,6 @@ export class Context implements ActorContext, ContextData {
   readonly restarts: number
   readonly restored: boolean
   readonly epoch: number
-  readonly kv: KeyValueStore
   readonly #reachable: Reachable
 
   constructor(data: ContextData, reachable: Reachable) {
@@ -55,32 +55,34 @@ export class Context implements ActorContext, ContextData {
     this.restored = data.restored
     this.epoch = data.epoch
     this.#reachable = reachable
-    this.kv = reachable.kv
     Object.freeze(this)
   }
 
   get actor(): ActorContext['actor'] {
-    return ((type: string, name: string, ...init: unknown[]): AnyRef => {
-      const ref = this.#reachable.actor(type, name, ...init)
-      if (namedCall(this) !== undefined) return ref
-      const through = <T>(work: () => T, awaited: ActorKey | undefined) => this.#fromCallback(work, awaited)
-      return madeThrough(ref, { request: through, watch: through })
-    }) as ActorContext['actor']
+    return ((type: string, name: string, ...init: unknown[]): AnyRef =>
+      this[OWN_REF](this.#reachable.actor(type, name, ...init), namedCall(this))) as ActorContext['actor']
   }
 
-  /**
-   * The calls of a callback belong to the method that its actor is running, and never to the actor whose context it
-   * has inherited. A call of the actor itself waits its turn: that is how callbacks of no method reach the state.
-   */
-  #fromCallback<T>(work: () => T, awaited: ActorKey | undefined): T {
-    if (namedCall(this) !== undefined) return work()
-    refuseLateCall()
-    const call = awaited === this.key ? undefined : writingCall(this)
-    return call === undefined ? besideCalls(work) : call.run(work)
+  get kv(): KeyValueStore {
+    return kvThrough(this.#reachable.kv, throughCall(this, namedCall(this)))
   }
 
   get index(): ActorContext['index'] {
-    return this.#reachable.index
+    return ((type: string, name: string) =>
+      indexThrough(
+        this.#reachable.index(type, name),
+        throughCall(this, namedCall(this)),
+      )) as ActorContext['index']
+  }
+
+  /** `maker`: the call that has made the reference, or has found it in its arguments, its state or a result. */
+  [OWN_REF](ref: AnyRef, maker: CallScope | undefined): AnyRef {
+    return madeThrough(ref, throughCall(this, maker))
+  }
+
+  /** The one object behind `kv` of all contexts of a peer. */
+  static sharedKv(context: Context): KeyValueStore {
+    return context.#reachable.kv
   }
 
   get states(): ActorContext['states'] {

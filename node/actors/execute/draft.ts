@@ -8,8 +8,9 @@ import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { Patch } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import type { AnyRef } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
-import type { CallState } from '../call/scope.ts'
+import type { CallScope, CallState } from '../call/scope.ts'
 import { difference, encodePatch, isObject } from './diff.ts'
 import { ListPart } from './draft-list.ts'
 import { leafCopy, type Part, partOf, patchOf, plain, type Whole } from './draft-part.ts'
@@ -30,6 +31,8 @@ export class Draft implements CallState, Whole {
   /** Made on demand. */
   #deleted: Deleted | undefined
   adopt: Whole['adopt']
+  /** The call to which the references in the state belong. */
+  call: Pick<CallScope, 'own'> | undefined
   isOver = false
   readonly reads: Footprint | undefined
   readonly shield = new Shield(isView)
@@ -57,7 +60,7 @@ export class Draft implements CallState, Whole {
     if (stored.constructor === Object) return new RecordPart(stored as never, this, parent, key).view
     if (stored instanceof Map || stored instanceof Set)
       return new CollectionPart(stored, this, parent, key).view
-    if (stored instanceof Reference) return stored
+    if (stored instanceof Reference) return this.call?.own(stored as AnyRef & Reference) ?? stored
     if (!types.isDate(stored) && !types.isTypedArray(stored))
       return new RecordPart(stored as never, this, parent, key).view
     // No view can stand in for these, so the method gets a copy.

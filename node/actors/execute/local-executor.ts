@@ -4,13 +4,13 @@ import { decodeArguments, encode } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { AnyActor } from '../../api/actor.ts'
+import type { AnyActor, AnyRef } from '../../api/actor.ts'
 import { UnknownMethodError } from '../../api/errors.ts'
 import type { Origin, Strayed } from '../../api/running-call.ts'
 import { runAppCode, startOf } from '../call/app-code.ts'
 import { passedOn } from '../call/call-errors.ts'
 import { unlessAborted } from '../call/cancellation.ts'
-import { CallScope, type CallState, currentScope } from '../call/scope.ts'
+import { CallScope, type CallState, currentScope, OWN_REF } from '../call/scope.ts'
 import { STORE_UPDATES } from '../messages/flow-requests.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type BuiltInActor, CHANGED } from '../type/reserved.ts'
@@ -19,7 +19,6 @@ import { Context } from './context.ts'
 import { Draft, encodeResult } from './draft.ts'
 import { lasting } from './draft-part.ts'
 import {
-  type Done,
   type Executor,
   type ExecutorInit,
   ExecutorLost,
@@ -91,7 +90,7 @@ export class LocalExecutor implements Executor {
     const draft = work.kind === 'workflow' || work.kind === 'step' ? NO_STATE : this.#draft(work)
     const scope = this.#scope(work, draft)
     try {
-      const values = decodeArguments(work.args, this.#limits.makeRef) as unknown[]
+      const values = decodeArguments(work.args, this.#makeRef(scope)) as unknown[]
       const returned = scope.run(() => this.#call(work, values))
       if (!isPromise(returned)) return this.#returned(work, scope, draft, returned)
       const refusal = work.kind === 'watch' ? whyNoQuery(this.#info, work.method) : undefined
@@ -119,7 +118,9 @@ export class LocalExecutor implements Executor {
     }
   }
 
-  #returned({ kind, method }: Invocation, scope: CallScope, draft: CallState, returned: unknown): Done {
+  #returned(work: Invocation, scope: CallScope, draft: CallState, returned: unknown): Outcome {
+    if (scope.bypass?.error()) return this.#threw(work, scope, draft, undefined) // [bypassed-is-loud]
+    const { kind, method } = work
     const { maxBytes } = this.#limits
     const isValue = kind === 'watch' && draft instanceof Draft
     const value = isValue ? lasting(returned) : undefined
@@ -136,7 +137,10 @@ export class LocalExecutor implements Executor {
   }
 
   #threw({ method }: Invocation, scope: CallScope, draft: CallState, error: unknown): Outcome {
-    const frame = this.#thrown(method, scope.flow ? explainFrozen(error) : error)
+    const frame = this.#thrown(
+      method,
+      scope.bypass?.error(error) ?? (scope.flow ? explainFrozen(error) : error),
+    )
     draft.discard() // comes last, because the error may contain a part of the state
     closeCall(scope)
     return { error: frame }
@@ -158,9 +162,13 @@ export class LocalExecutor implements Executor {
   }
 
   #make(context: Context): Instance {
-    const args =
-      this.#args.length === 0 ? [] : (decodeArguments(this.#args, this.#limits.makeRef) as unknown[])
+    const args = this.#args.length === 0 ? [] : (decodeArguments(this.#args, this.#makeRef()) as unknown[])
     return makeInstance(this.#info, context, () => new this.#info.type(...args))
+  }
+
+  /** For the references that the object is given. `maker`: the call in whose arguments they are. */
+  #makeRef(maker?: CallScope): MakeRef {
+    return (referent) => this.#context[OWN_REF](this.#limits.makeRef(referent) as AnyRef, maker)
   }
 
   #asStart<Result>(code: () => Result, origin = startOf(this.#context.key as ActorKey)): Result {
@@ -175,12 +183,13 @@ export class LocalExecutor implements Executor {
   }
 
   #load(actor: AnyActor, state: object): void {
-    this.#asStart(() => loadOwn(this.#info.name, actor, state, this.#limits.makeRef))
+    this.#asStart(() => loadOwn(this.#info.name, actor, state, this.#makeRef()))
   }
 
   #scope(work: Invocation, draft: CallState): CallScope {
     const { scope: init, kind, base } = work
     const scope = new CallScope(init, this.#instance, draft, this.#strayed, this.#originOf(work))
+    if (draft instanceof Draft) draft.call = scope
     if (kind !== 'workflow' && kind !== 'step') openCall({ scope, kind, base: base.copy })
     return scope
   }

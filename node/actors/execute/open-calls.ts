@@ -8,11 +8,14 @@
 //   rest of a method that has thrown could still change the state.
 // - [reads-are-isolated] A read never sees what a running method has changed, nor another state than its own. So if
 //   several calls run that see different states, a callback belongs to none.
+// - [no-guessed-members] A request joins a method's transaction only if the context names that method, or the method has got
+//   the reference. Any other request of its actor fails meanwhile, because it may be the method's own or a subscription's.
 
 import type { ActorContext, AnyActor } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
-import { isSharable } from '../../api/running-call.ts'
-import { type CallScope, currentScope, currentStrayed } from '../call/scope.ts'
+import { isSharable, running } from '../../api/running-call.ts'
+import { besideCalls, CallScope, currentScope, currentStrayed, lateCall } from '../call/scope.ts'
+import { type Through, through } from '../call/through.ts'
 import { Draft } from './draft.ts'
 
 interface OpenCall {
@@ -49,9 +52,44 @@ export function namedCall(context: ActorContext): CallScope | undefined {
   return scope !== undefined && contextOf(scope) === context ? scope : undefined
 }
 
-/** The call that may change the object now, if the running code can be a callback of it. */
-export const writingCall = (context: ActorContext): CallScope | undefined =>
-  candidates(context).find(writes)?.scope
+/**
+ * The way of the requests through one of an object's references, indexes or stores. `maker` is the call that has got it. An
+ * object may keep a reference for later calls, so a call that the asynchronous context names comes first.
+ */
+export const throughCall = (context: ActorContext, maker: CallScope | undefined): Through =>
+  through((start, awaited) => {
+    const named = namedCall(context)
+    // A workflow is open all the time, and only its steps and turns make requests.
+    const openMaker = maker?.open && maker.flow?.place !== 'workflow' ? maker : undefined
+    if (named && openMaker && named.transaction !== openMaker.transaction) throw unclear(context)
+    // A call of the actor itself waits its turn: that is how callbacks of no method reach the state.
+    const waitsItsTurn = awaited === context.key && !openMaker?.transaction
+    const call = named ?? (waitsItsTurn ? undefined : (openMaker ?? callOfStrayRequest(context, maker)))
+    if (call?.bypass) call.bypass.hasJoined = true
+    if (call !== undefined) return call === named ? start() : call.run(start)
+    const last = running.getStore()
+    if (
+      isRolledBack(maker) ||
+      (last instanceof CallScope && contextOf(last) === context && isRolledBack(last))
+    )
+      throw lateCall()
+    return besideCalls(start)
+  })
+
+const isRolledBack = (scope: CallScope | undefined): boolean =>
+  scope?.open === false && scope.transaction?.isCommitted === false
+
+/** For a request that neither its context nor its reference ties to an open call. Throws StateError [no-guessed-members]. */
+function callOfStrayRequest(context: ActorContext, maker: CallScope | undefined): CallScope | undefined {
+  const writer = candidates(context).find(writes)?.scope
+  if (writer?.transaction) throw unclear(context)
+  return maker === undefined ? writer : undefined
+}
+
+const unclear = ({ key }: ActorContext): StateError =>
+  new StateError(
+    `${key} takes part in a transaction, and it is not clear whether this request belongs to that. Get the reference from this.context in the method that uses it, outside of callbacks, and do not keep it in a field. A callback of no method can await a call of its own actor, which does the work`,
+  )
 
 /**
  * The call of that object to which the running code belongs. Throws StateError if there are several

@@ -62,7 +62,7 @@ describe('failover', () => {
     await mesh.await(mesh.move('Counter/x', 'b'))
     await mesh.untilTrue(() => mesh.hostOf('Counter/x') === 'b')
     await mesh.await(counter.presence('ada').seen())
-    await mesh.await(runtime.transactions.run(() => counter.increment(1)))
+    await mesh.await(runtime.transactions.run((tx) => tx.actor(Counter, 'x', 0).increment(1)))
     await mesh.await(runtime.has('Counter', 'x'))
     await mesh.await(counter.increment(1))
     const { key: shard, epoch } = mesh.registry.shards.of('Counter/x' as ActorKey)!

@@ -13,18 +13,19 @@ import { running } from '../../api/running-call.ts'
 import type { KeyedTransaction, TransactionOptions, TransactionWork } from '../../api/transactions.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { within } from '../../ports/timing.ts'
-import { noteBypass } from '../call/bypass.ts'
+import { Bypass } from '../call/bypass.ts'
 import { timeoutOf } from '../call/client.ts'
 import { hashOf, keyOf } from '../call/keys.ts'
 import { checkedOptions } from '../call/ref.ts'
 import { currentScope } from '../call/scope.ts'
 import { encodeArguments, type Target } from '../call/target.ts'
+import type { Enter } from '../call/through.ts'
 import type { Attempt } from '../messages/transaction-frames.ts'
 import { BUILT_IN, COMMIT, RECEIPTS_TYPE } from '../type/reserved.ts'
 import { CONFLICT, type Failure, fatal } from './calls.ts'
 import { type Coordinator, Transaction } from './coordinator.ts'
 import { keyReused } from './limits.ts'
-import { type Enter, runWithTx, type TxParts } from './tx.ts'
+import { runWithTx, type TxParts } from './tx.ts'
 import { isWriter, Voting } from './voting.ts'
 
 /** As long as an actor remembers a key, with room for clocks that differ. */
@@ -131,7 +132,7 @@ export class AppTransactions {
       throw new BadInputError(
         `${caller} used node.transaction, which could not include its own state. Make the calls through this.context.actor, and list the method in options.transactions`,
       )
-    noteBypass('node.transaction')
+    Bypass.note('node.transaction')
     checkHost(mesh, 'a transaction of the app')
     client.checkTakesWork()
     const deadline = clock.now() + timeoutOf(options)

@@ -26,7 +26,7 @@ import {
   type Report,
   type Setback,
 } from '../messages/transaction-frames.ts'
-import { CREATE, DELETE, LOCK } from '../type/reserved.ts'
+import { LOCK } from '../type/reserved.ts'
 import { aborted, cannotTakePart, MOST_ACTORS, notAwaited, tooManyActors } from './limits.ts'
 import type { Steps } from './steps.ts'
 
@@ -213,9 +213,7 @@ export class TransactionCalls implements InTransaction {
     return query.finally(end)
   }
 
-  #check({ target, method, key, system }: NestedCall): void {
-    if (system && method !== LOCK && method !== CREATE && method !== DELETE)
-      throw cannotTakePart(`Restarting or restoring ${target.key}, or ending its workflow,`, 'Do it outside')
+  #check({ target, method, key }: NestedCall): void {
     if (key !== undefined)
       throw cannotTakePart(
         `A call of ${target.key}.${method} with an idempotency key or a session`,

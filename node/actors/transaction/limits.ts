@@ -64,17 +64,6 @@ export const notAwaited = (actor: ActorKey, method: string): Error =>
     `a transaction did not await its call of ${actor}.${method}, so nothing was changed. Await the call, or use ref.send`,
   )
 
-export const lateCall = (): StateError =>
-  new StateError(
-    'this request comes from a transaction whose code has returned or failed, so it is not made. Await all work inside the transaction. Afterwards, take references from node.actor',
-  )
-
-export const bypassed = (target: string, cause: unknown): Error =>
-  new BadInputError(
-    `nothing was done through this transaction, but ${target} was called beside it, and such calls take effect by themselves. Take references from tx.actor in node.transaction(async (tx) => …), and from this.context.actor in a method`,
-    cause === undefined ? {} : { cause },
-  )
-
 export const keyReused = (): Error =>
   new KeyReusedError(
     'this idempotency key was used for a transaction with another name or other args. Repeat that transaction exactly, or take a new key',

@@ -1,0 +1,48 @@
+// Ties references, indexes and the key-value store to their owner: a transaction, a method or the app. Each request then starts
+// in the scope of that owner, whichever asynchronous context a batcher or a socket has given the code that makes it.
+
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { IndexRef } from '../../api/indexes.ts'
+import type { KeyValueStore } from '../../api/kv.ts'
+
+/** Runs the start of a request in the scope of its owner. `awaited`: the actor whose answer a call or a watch needs. */
+export type Enter = <T>(start: () => T, awaited?: ActorKey) => T
+
+export interface Through {
+  /** For all that returns a promise. Never throws. */
+  readonly request: (start: () => Promise<unknown>, awaited?: ActorKey) => Promise<unknown>
+  readonly watch: Enter
+}
+
+export const through = (enter: Enter): Through => ({
+  request(start, awaited) {
+    try {
+      return enter(start, awaited)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  },
+  watch: enter,
+})
+
+/** Those methods of `object`, each of which starts in `enter`. */
+export function methodsThrough<T, Name extends keyof T>(
+  object: T,
+  names: readonly Name[],
+  enter: (start: () => never) => unknown,
+): Pick<T, Name> {
+  const method = (name: Name, ...args: unknown[]) =>
+    enter(() => (object[name] as (...args: unknown[]) => never)(...args))
+  return Object.fromEntries(names.map((name) => [name, method.bind(undefined, name)])) as Pick<T, Name>
+}
+
+export const indexThrough = (index: IndexRef, way: Through): IndexRef => ({
+  ...methodsThrough(index, ['page', 'get', 'count', 'counts', 'status'], way.request),
+  ...methodsThrough(index, ['watch', 'watchCount', 'watchCounts'], way.watch),
+  with: (options) => indexThrough(index.with(options), way),
+})
+
+export const kvThrough = (kv: KeyValueStore, way: Through): KeyValueStore => ({
+  ...methodsThrough(kv, ['get', 'put', 'compareAndSet', 'delete', 'keys'], way.request),
+  ...methodsThrough(kv, ['watch'], way.watch),
+})
