@@ -29,6 +29,9 @@ export class Reference {
   }
 }
 
+/** Text that is equal for all references to one actor, whatever their options and their constructor's arguments. */
+export const actorOf = ({ [REFERENT]: { type, name } }: Reference): string => `${type}/${name}`
+
 /** What is written after the tag of a reference. */
 export function contentOf(reference: Reference): readonly unknown[] {
   const { type, name, init } = reference[REFERENT]

@@ -5,6 +5,7 @@ import { isIndex } from '../../../checkpoint/records/checked.ts'
 import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { MAX_HOLES } from '../../../checkpoint/records/exact.ts'
 import { canSpread, type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
+import { actorOf, Reference } from '../../../checkpoint/records/reference.ts'
 import { difference, isObject, listPatch } from './diff.ts'
 import { NO_LIST, PART, Part, partOf, patchOf, plain, REFUSING, type ToPlain } from './draft-part.ts'
 import { inherited, readOnly, setOn } from './inherited.ts'
@@ -277,13 +278,21 @@ function visit(
 }
 
 /** A search makes no new views: an object that the method searches for has its view already. */
-function search(list: ListPart, args: unknown[], name: 'indexOf' | 'includes'): unknown {
-  const [item] = args
+function search(list: ListPart, args: unknown[], name: 'indexOf' | 'lastIndexOf' | 'includes'): unknown {
+  const [item, ...rest] = args
+  // Each call gets new objects for its references, so those are compared by their actors.
+  if (item instanceof Reference) {
+    const actors = Array.from({ length: list.length }, (_, index) => {
+      const member = list.read(index, false)
+      return member instanceof Reference && actorOf(member)
+    })
+    return Reflect.apply(Array.prototype[name], actors, [actorOf(item), ...rest])
+  }
   if (!isObject(item) && !list.isTouched) {
     list.noteWhole()
     return Reflect.apply(Array.prototype[name], list.stored, args)
   }
-  if (args.length > 1 || item === undefined || Number.isNaN(item))
+  if (rest.length > 0 || name === 'lastIndexOf' || item === undefined || Number.isNaN(item))
     return Reflect.apply(Array.prototype[name], list.view, args)
   for (let index = 0, { length } = list; index < length; index++)
     if (list.read(index, false) === item) return name === 'includes' || index
@@ -334,6 +343,7 @@ const OWN: Readonly<Record<Key, (list: ListPart, args: unknown[]) => unknown>> =
   },
   includes: (list, args) => search(list, args, 'includes'),
   indexOf: (list, args) => search(list, args, 'indexOf'),
+  lastIndexOf: (list, args) => search(list, args, 'lastIndexOf'),
   filter(list, args) {
     const kept: unknown[] = []
     visit(list, args, (answer, item) => void (answer && kept.push(item)))

@@ -5,6 +5,7 @@ import { inspect } from 'node:util'
 import { collide, MAX_CHAIN } from '../../../checkpoint/collisions.ts'
 import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { type Collection, KEYS, type Patch, shallowCopy, VALUE } from '../../../checkpoint/records/patches.ts'
+import { actorOf, Reference } from '../../../checkpoint/records/reference.ts'
 import { StateError } from '../../api/errors.ts'
 import { crowded, difference, isObject, memberOf, pathTo } from './diff.ts'
 import { NO_RECORD, PART, Part, patchOf, plain, printed, REFUSING, type ToPlain } from './draft-part.ts'
@@ -175,6 +176,8 @@ export class CollectionPart extends TablePart<Collection> {
   #keys: { readonly seen: Map<unknown, unknown>; readonly stored: Map<unknown, unknown> } | undefined
   /** The stored keys that iterators have reached, and the others. Those before `first` are removed. */
   #order: { readonly keys: unknown[]; readonly rest: Iterator<unknown>; first: number } | undefined
+  /** The keys that are references, by their actors. Made when the method first gives a reference as a key. */
+  #references: Map<string, Reference> | undefined
 
   #makeView(): object {
     const { stored } = this
@@ -215,7 +218,26 @@ export class CollectionPart extends TablePart<Collection> {
 
   /** Maps a key from the method, which may be a view, to the stored key. */
   inner(key: unknown): unknown {
+    if (key instanceof Reference) return this.#keyForActorOf(key)
     return this.#keys?.stored.get(key) ?? key
+  }
+
+  /** Each call gets new objects for its references. Compared by identity, `subscribers.delete(ref)` would never find one. */
+  #keyForActorOf(reference: Reference): Reference {
+    if (this.holds(reference)) return reference
+    this.noteKeys()
+    if (this.#references === undefined) {
+      this.#references = new Map()
+      for (const key of this.stored.keys())
+        if (key instanceof Reference) this.#references.set(actorOf(key), key)
+    }
+    const known = this.#references.get(actorOf(reference))
+    return known !== undefined && this.holds(known) ? known : reference
+  }
+
+  override write(key: unknown, given: unknown): void {
+    super.write(key, given)
+    if (key instanceof Reference) this.#references?.set(actorOf(key), key)
   }
 
   #outer(key: unknown): unknown {
