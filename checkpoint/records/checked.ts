@@ -59,7 +59,8 @@ type Root = string | (() => string)
 
 /**
  * Returns about how many bytes the value has when it is encoded. Throws {@link UnserialisableValue}; `root` names the
- * value in it. `levels`: how deep in a state the value will be. `isNew`: it enters a state, so its keys must not collide.
+ * value in it. `levels`: how deep in a state the value will be. `isNew`: it enters a state, so its keys must not collide,
+ * and it must have no getter, of which only the present value could be stored.
  */
 export function checkUser(value: unknown, root: Root, levels = 0, isNew = false): number {
   try {
@@ -178,6 +179,10 @@ class Check {
       // biome-ignore lint/suspicious/noPrototypeBuiltins: V8 knows the answer only in this form.
       if (!Object.prototype.hasOwnProperty.call(value, key)) continue
       if (key === '__proto__') this.#refuse('an object with a key __proto__')
+      if (this.#isNew && Object.getOwnPropertyDescriptor(value, key)?.get !== undefined)
+        this.#refuse(
+          `an object with the getter ${key}, whose value would never change again (make it a method of the actor)`,
+        )
       this.#below(key, (value as Readonly<Record<string, unknown>>)[key])
       keys++
     }

@@ -160,7 +160,7 @@ export class Shield {
   }
 }
 
-function membersOf(container: object): Iterable<unknown> {
+export function membersOf(container: object): Iterable<unknown> {
   if (Array.isArray(container)) return Object.values(container)
   if (container instanceof Map || container instanceof Set) return container.values()
   return Object.keys(container).map((key) => Object.getOwnPropertyDescriptor(container, key)?.value)

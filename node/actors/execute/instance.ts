@@ -1,14 +1,17 @@
 // One object of a user's class. It gets its context, and `this.state` leads to the draft of the running call.
 
 import { createHash } from 'node:crypto'
-import { encodeUser } from '../../../checkpoint/records/codec.ts'
+import { types } from 'node:util'
+import { checkUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorContext, AnyActor } from '../../api/actor.ts'
 import { construct } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
 import type { CallScope } from '../call/scope.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import { isObject } from './diff.ts'
 import { Draft } from './draft.ts'
+import { membersOf } from './inherited.ts'
 import { callOf } from './open-calls.ts'
 import { ownInitial } from './own-state.ts'
 
@@ -26,9 +29,41 @@ export function makeInstance(info: TypeInfo, context: ActorContext, make: () => 
   if (typeof initial !== 'object' || initial === null) {
     throw new StateError(`the state of ${info.name} starts as ${String(initial)}, but must be an object`)
   }
+  refuseAliases(info.name, actor, initial)
   Object.defineProperty(actor, 'state', STATE)
   for (const method of info.transactions) guard(actor, method)
-  return { actor, initial: () => encodeUser(initial, 'state') }
+  return { actor, initial: () => encode(initial, checkUser(initial, 'state', 0, true)) }
+}
+
+/**
+ * The stored state replaces the one that the constructor has made. So after `this.items = this.state.items` or
+ * `this.game = new Game(this.state.board)` in a constructor, methods would read and change an object that nothing stores.
+ */
+function refuseAliases(type: string, actor: AnyActor, initial: object): void {
+  const fields = objectsIn(actor).filter(([name]) => name !== 'state' && name !== 'context')
+  if (fields.length === 0) return
+  const parts = new Set([initial])
+  for (const part of parts)
+    if (!ArrayBuffer.isView(part))
+      for (const member of membersOf(part)) if (isObject(member)) parts.add(member)
+  const inner = fields.flatMap(([name, field]) =>
+    objectsIn(field).map(([key, member]) => [`${name}.${key}`, member] as const),
+  )
+  // A frozen object, such as a reference or a constant, is the same in both places for good.
+  const [alias] = [...fields, ...inner].find(([, value]) => parts.has(value) && !Object.isFrozen(value)) ?? []
+  if (alias !== undefined)
+    throw new StateError(
+      `the constructor of ${type} keeps a part of the first state in this.${alias}, where methods would neither see the stored state nor change it. Reach it through this.state in each call, for example with a getter of the class. If you mean a copy, keep snapshot(value)`,
+    )
+}
+
+/** The properties that have objects. It runs no getter and no trap, and leaves out the items of lists. */
+function objectsIn(holder: object): (readonly [name: string, value: object])[] {
+  if (types.isProxy(holder) || Array.isArray(holder) || ArrayBuffer.isView(holder)) return []
+  return Object.keys(holder).flatMap((name) => {
+    const value: unknown = Object.getOwnPropertyDescriptor(holder, name)?.value
+    return isObject(value) ? [[name, value] as const] : []
+  })
 }
 
 /** `this.give()` is an ordinary function call, which could not undo anything. So it needs a transaction around it. */
