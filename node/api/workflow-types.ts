@@ -51,8 +51,9 @@ export interface Workflow {
   /** Runs a synchronous function like a method, with the state, sends and alarms. It takes effect once. */
   turn<Result>(name: string, work: () => Result, options?: TurnOptions): Promise<Result>
   /**
-   * A turn that waits. While `look` gives `undefined`, `null` or `false`, its change is dropped, and it runs again after
-   * the state has changed. Resolves with undefined after `timeoutMs`.
+   * A turn that waits. While `look` gives `undefined`, `null` or `false`, it runs again after the state has changed.
+   * Resolves with undefined after `timeoutMs`. The workflow fails if `look` gives `0` or `''` without changing the state,
+   * or changes it and gives `null` or `false`: return such a value in an object. With `undefined`, its change is dropped.
    * If it takes something out of the state while other operations are open, give it a branch of `race` or `all`.
    */
   until<Result>(

@@ -240,3 +240,25 @@ test('a frozen value can be passed on, and changed through the state once it is 
   for (const [, change] of CHANGES) change(kept)
   expect(await page.look()).toMatchObject({ kept, count: 1, rows: [{ n: 1 }, { n: 2 }, { n: 8 }], open: [] })
 })
+
+test.each<[string, (state: State) => unknown]>([
+  ["gave '', which could mean both", (state) => state.text],
+  ['gave 0, which could mean both', (state) => state.byId.size],
+  ['changed the state and gave false', (state) => state.rows.shift()?.n === 2],
+  ['changed the state and gave null', (state) => state.rows.shift() && null],
+])('a wait fails its workflow if its condition %s', async (why, condition) => {
+  const { page } = await begin(async (flow, page) => {
+    await flow.until('approval', () => condition(page.state)).catch(() => {})
+    await flow.turn('pay', () => page.state.count++)
+  })
+  expect(await page.look()).toMatchObject({ ...initial(), open: [expect.stringContaining(why)] })
+})
+
+test('a wait goes on with a 0 that it has taken, and with any value in an object', async () => {
+  const { page } = await begin(async (flow, page) => {
+    const taken = await flow.until('taken', () => page.state.rows.shift()!.n - 1)
+    const { value } = await flow.until('wrapped', () => ({ value: page.state.text }))
+    await flow.turn('end', () => (page.state.text = JSON.stringify([taken, value])))
+  })
+  expect(await page.look()).toMatchObject({ text: '[0,""]', rows: [{ n: 2 }], open: [] })
+})

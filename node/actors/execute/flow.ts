@@ -123,7 +123,10 @@ export class Flow {
         this.#name(name, () => {
           checkNames(options, { ...MARKS, timeoutMs: true }, 'options')
           const ms = options.timeoutMs === undefined ? undefined : durationOf(name, options.timeoutMs)
-          return [this.#inTurn(name, look, isFound), { kind: 'until', ms, ...marksOf(options) }]
+          return [
+            this.#inTurn(name, unambiguous(name, look), isFound),
+            { kind: 'until', ms, ...marksOf(options) },
+          ]
         }),
       sleep: (name, ms, options = {}) =>
         this.#name(name, () => {
@@ -254,6 +257,27 @@ function attemptsOf(name: string, work: (step: Step) => unknown, updates: Update
       else updates.add(updater, checked)
     }
     return work({ key, attempt, signal: scope.signal, update })
+  }
+}
+
+/**
+ * The condition of a wait, which fails the workflow where the result could mean both "wait" and "go on". With
+ * `() => this.state.approvedBy`, an empty text would pass for an approval. With `() => this.state.votes.shift()`, a vote of
+ * `false` would go back into the list, and hold up all later ones.
+ */
+function unambiguous(name: string, look: () => unknown): () => unknown {
+  const checked = atOnce(name, look)
+  return () => {
+    const result = checked()
+    const scope = currentScope()!
+    if (result || result === undefined || isFound(result) === (scope.draft as Draft).isChanged) return result
+    throw scope.mistake(
+      new StateError(
+        isFound(result)
+          ? `the condition of "${name}" gave ${inspect(result)}, which could mean both to wait and to go on. To wait, return false, as in () => this.state.count > 0. To go on with that value, return it in an object: { value }`
+          : `the condition of "${name}" changed the state and gave ${result}, which means to wait, so the change would be dropped. To take such a value, return it in an object: () => list.length > 0 && { value: list.shift() }`,
+      ),
+    )
   }
 }
 
