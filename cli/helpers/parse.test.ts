@@ -71,6 +71,9 @@ test.each([
   ['express', 'express'],
   ['2026-01-01', '2026-01-01'],
 ])('argument %j', (text, value) => expect(parseArgument(text)).toEqual(value))
+test.each(['1234567890123456789', '{"id": [-9007199254740993]}'])('argument %j is not rounded', (text) => {
+  expect(() => parseArgument(text)).toThrow('more digits than a number can keep')
+})
 test.each(['{a: 1}', '[1', '"open', ' '])('argument %j is refused', (text) => {
   expect(() => parseArgument(text)).toThrow('not valid JSON')
 })

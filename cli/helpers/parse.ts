@@ -69,11 +69,18 @@ export function parseActor(text: string): { readonly type: string; readonly name
   return { type: text.slice(0, at), name: text.slice(at + 1) }
 }
 
+/** An ID of 19 digits would arrive as another one. */
+function refuseRounding(_key: string, value: unknown, { source = '' }: { source?: string } = {}): unknown {
+  if (!/^-?\d+$/.test(source) || Number.isSafeInteger(value)) return value
+  throw new UsageError(`${source} has more digits than a number can keep; write it as a text: '"${source}"'`)
+}
+
 /** Parses JSON. A word that does not look like JSON is a string, so that names need no quotes. */
 export function parseArgument(text: string): unknown {
   try {
-    return JSON.parse(text)
-  } catch {
+    return JSON.parse(text, refuseRounding)
+  } catch (error) {
+    if (error instanceof UsageError) throw error
     if (/^\s*[{["]/.test(text) || text.trim() === '')
       throw new UsageError(
         `argument ${JSON.stringify(text)} is not valid JSON; quote it for the shell, for example '{"n": 1}'`,

@@ -1,5 +1,7 @@
 // `this.schedule` and `this.workflows` of the actor whose method is running.
 
+import { inspect, types } from 'node:util'
+import { BadInputError } from './errors.ts'
 import { checkNames } from './option-names.ts'
 import {
   type AlarmsView,
@@ -22,13 +24,13 @@ class ActorSchedule {
   }
 
   at(when: Date | number, method: Method, ...args: unknown[]): string {
-    return this.#set({ at: typeof when === 'number' ? when : when.getTime() }, method, args)
+    return this.#set({ at: millisecondsIn(types.isDate(when) ? when.getTime() : when) }, method, args)
   }
   after(ms: number, method: Method, ...args: unknown[]): string {
-    return this.#set({ afterMs: ms }, method, args)
+    return this.#set({ afterMs: millisecondsIn(ms) }, method, args)
   }
   every(ms: number, method: Method, ...args: unknown[]): string {
-    return this.#set({ afterMs: ms, repeats: true }, method, args)
+    return this.#set({ afterMs: millisecondsIn(ms), repeats: true }, method, args)
   }
   cron(expression: string, ...rest: unknown[]): string {
     const hasOptions = typeof rest[0] === 'object' && rest[0] !== null
@@ -37,6 +39,7 @@ class ActorSchedule {
     return this.#set({ cron: String(expression), timeZone: String(options.timeZone || 'UTC') }, method, args)
   }
   with(options: ScheduleOptions): ActorSchedule {
+    checkNames(options, { id: true }, 'options')
     return new ActorSchedule(this.#owner, { ...this.#options, ...options })
   }
   cancel(id: string): boolean {
@@ -55,6 +58,14 @@ class ActorSchedule {
   #draft(): AlarmsView {
     return callFor(this.#owner, 'this.schedule').changing('use this.schedule')
   }
+}
+
+/** JavaScript would take `null` for 0, and append a text from the environment to the present time. */
+function millisecondsIn(time: unknown): number {
+  if (typeof time === 'number') return time
+  throw new BadInputError(
+    `the time of an alarm is ${inspect(time)}: give a number of milliseconds, or a Date to schedule.at`,
+  )
 }
 
 export const scheduleOf = <A extends Owner>(owner: A): Schedule<A> =>

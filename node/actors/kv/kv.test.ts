@@ -55,6 +55,9 @@ test('[key-versions-never-repeat]: a version is never used twice, so a swap with
   const taken = { ok: false, current: { key: 'lock', value: 'a', version: first.version } }
   expect(await run(kv.compareAndSet('lock', undefined, 'b'))).toEqual(taken)
   expect(await run(kv.delete('lock', { ifVersion: first.version + 1 }))).toBe(false)
+  await expect(kv.put('lock', 0, { ifVersion: 0 } as never)).rejects.toThrow('ifVersion does not exist')
+  expect(() => kv.watch('lock', { since: 0 } as never)).toThrow('since does not exist')
+  await expect(kv.delete('lock', { ifVersion: undefined as never })).rejects.toThrow('ifVersion is undefined')
   expect(await run(kv.delete('lock', { ifVersion: first.version }))).toBe(true)
   expect(await run(kv.delete('lock'))).toBe(false)
   const again = await run(kv.put('lock', 'c'))

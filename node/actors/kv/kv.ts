@@ -11,7 +11,9 @@ import type {
   KvSwap,
   KvWatchOptions,
 } from '../../api/kv.ts'
+import { checkDefined, checkNames } from '../../api/option-names.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/client.ts'
+import { checkedOptions } from '../call/ref.ts'
 import { checkKey, checkPrefix, checkVersion, encodeValue, shardNames, shardOf } from './limits.ts'
 import type { ShardEntry, ShardPut } from './shard.ts'
 import type { KeyValueParts } from './watch.ts'
@@ -21,7 +23,11 @@ export class KeyValue implements KeyValueStore {
   readonly #parts: KeyValueParts
 
   constructor(parts: KeyValueParts) {
-    this.#parts = parts
+    // Otherwise `put(key, value, { ifVersion })` would overwrite whatever is there.
+    this.#parts = {
+      ...parts,
+      call: (shard, method, args, options) => parts.call(shard, method, args, checkedOptions(options)),
+    }
   }
 
   async get<Value>(key: string, options: CallOptions = {}): Promise<KvEntry<Value> | undefined> {
@@ -52,6 +58,7 @@ export class KeyValue implements KeyValueStore {
 
   async delete(key: string, options: KvDeleteOptions = {}): Promise<boolean> {
     checkKey(key)
+    checkDefined(options, ['ifVersion'], 'options', 'to delete the key whatever its version')
     const { ifVersion, ...how } = options
     checkVersion(ifVersion, 'ifVersion')
     return (await this.#parts.call(shardOf(key), 'delete', [key, ifVersion], how)) as boolean
@@ -67,6 +74,7 @@ export class KeyValue implements KeyValueStore {
     what: string | { readonly prefix: string },
     options: KvWatchOptions = {},
   ): AsyncIterable<KvChange<Value>> {
+    checkNames(options, { after: true, signal: true }, 'options')
     const { after } = options
     checkVersion(after, 'after')
     if (typeof what !== 'string') {
