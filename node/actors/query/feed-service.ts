@@ -45,7 +45,7 @@ import {
 } from '../messages/query-requests.ts'
 import { newestOf, restore } from '../storage/read/restore.ts'
 import { lastOfEach, mentionsIn } from '../storage/write/recent-records.ts'
-import type { TypeInfo } from '../type/type-info.ts'
+import { optionsOf, type TypeInfo } from '../type/type-info.ts'
 import { covers } from './cursor.ts'
 import type { QueryParts } from './parts.ts'
 import { type ActorRows, rowsOf } from './rows.ts'
@@ -205,7 +205,8 @@ export class FeedService {
 
   async #tail({ journal, type, flush, after, changes }: TailRequest): Promise<Tail> {
     const { journals, host } = this.#parts.hosting()
-    const { checkpoint, checkpointPerMethod } = this.#parts.types.find(type)?.type.options ?? {}
+    const info = this.#parts.types.find(type)
+    const { checkpoint, checkpointPerMethod } = info ? optionsOf(info.type) : {}
     if (flush && (checkpoint ?? checkpointPerMethod) !== undefined) {
       await host.written(type)
       // The changes may have gone into a journal that the reader does not know.

@@ -72,7 +72,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
   }
   if (isReserved(name) && !(BUILT_IN in type))
     throw new BadInputError(`${name} is a name of the mesh's own. Set static actorName to another one`)
-  const input = type.options ?? {}
+  const input = optionsOf(type)
   if ('history' in input)
     throw new BadInputError(
       `${name}.options.history does not exist, so remove it. The mesh keeps the history of the last day by itself, and the option archive of createNode keeps more`,
@@ -125,6 +125,30 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     idleMs: input.idleMs === undefined ? undefined : limit(name, 'idleMs', input.idleMs, 0),
   }
 }
+
+/**
+ * JavaScript replaces the `options` of a base class as a whole. But a subclass with `{ replicas: 5 }` has the same methods,
+ * so it keeps what its base says about them. Otherwise `transfer` would stop being a transaction without a word.
+ */
+export function optionsOf(type: ActorClass): ActorOptions {
+  const base: ActorClass = Object.getPrototypeOf(type)
+  const own = type.options ?? {}
+  if (!(base.prototype instanceof Actor)) return own
+  const inherited = optionsOf(base)
+  const ofMethods = Object.entries(inherited).filter(([name]) => ABOUT_METHODS.has(name))
+  const merged: ActorOptions = { ...Object.fromEntries(ofMethods), ...own }
+  const { transactions = [], readOnly } = merged
+  // `transactionsOf` says what is wrong with anything but a list.
+  if (!Array.isArray(transactions)) return merged
+  const stillRead = inherited.volatile?.filter((method) => readOnly?.includes(method)) ?? []
+  return {
+    ...merged,
+    transactions: [...(inherited.transactions ?? []), ...transactions],
+    volatile: [...stillRead, ...(own.volatile ?? [])],
+  }
+}
+
+const ABOUT_METHODS: ReadonlySet<string> = new Set(['readOnly', 'creates', 'checkpointPerMethod'])
 
 /** What other peers learn of the class. */
 export const capabilityOf = ({
