@@ -17,6 +17,8 @@ export interface ActorQuery {
   readonly after?: string | undefined
   /** The most actors on the page, from 1 to 1,000. Default 100. */
   readonly limit?: number | undefined
+  /** For looking into a broken mesh: gives the actors that are in reach, instead of waiting for all. Default false. */
+  readonly allowPartial?: boolean | undefined
 }
 
 /** A part of a list of actors. */
@@ -25,6 +27,6 @@ export interface ActorPage {
   readonly actors: readonly ActorStatus[]
   /** Give it as `after` to get the next page. Undefined on the last one. */
   readonly next: string | undefined
-  /** Sentences: why actors may be missing from the page. Left out if it lacks no actor that had answered a call. */
+  /** Only with `allowPartial`. Sentences: why actors may be missing from the page. Left out if it lacks no actor that had answered a call. */
   readonly unreadable?: readonly string[]
 }

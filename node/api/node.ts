@@ -526,8 +526,9 @@ export interface MeshNode {
   members(): readonly MemberStatus[]
   /**
    * One page of the mesh's actors, also stopped ones. An actor that exists from the first page to the last is
-   * on exactly one of them. If any may be missing, `unreadable` says why. The mesh's own actors, whose types begin
-   * with `mesh:`, are listed only by their `type`. It reads the logs, also at other peers. Rejects with BAD_INPUT.
+   * on exactly one of them. The mesh's own actors, whose types begin with `mesh:`, are listed only by their `type`.
+   * It reads the logs, also at other peers. Rejects with BAD_INPUT, and with MESH_UNAVAILABLE if some of those logs stay out
+   * of reach for 30 s.
    */
   actors(query?: ActorQuery): Promise<ActorPage>
   /** The owners and replicas of all shards, from the local registry. Sends no request, so it works in a broken mesh. */
@@ -721,8 +722,9 @@ export interface MeshNode {
   /**
    * Gives the actors of a type, or some of them, the states that they had at a time, in a backup or at a record, while calls
    * go on. Each gets a new record, even if it cannot start. One that was deleted since comes back, with its alarms and
-   * workflows. Answered calls stay answered. It is not atomic, but can be repeated. Resolves also if some actors fail: the
-   * result names them. Rejects before any change with BAD_INPUT if that time or record is gone, with NOT_FOUND for a record of
+   * workflows. Answered calls stay answered. It is not atomic, but can be repeated. If some actors of a range fail, the
+   * result names them. With `name`, it rejects with that actor's failure, such as TAKEN.
+   * Rejects before any change with BAD_INPUT if that time or record is gone, with NOT_FOUND for a record of
    * an actor that does not exist, and with MESH_UNAVAILABLE if its logs are out of reach.
    * MESH_UNAVAILABLE with `executed: 'unknown'` means that it was cut short.
    */

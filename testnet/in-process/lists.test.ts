@@ -54,16 +54,17 @@ test('pages skip and repeat nothing while actors come and go, and peers are lost
   expect(namesIn(await node.actors({ after: first.next }))).toEqual(['e', 'f', 'g', 'h'])
 })
 
-test('a list and a count that may lack actors say so, also right after a start', async () => {
+test('a list that may lack actors fails, and a count says so, also right after a start', async () => {
   const { mesh, node } = await stage('a', 'b', 'c')
   await mesh.crash(0, 1, 2)
   await mesh.advance('10 seconds')
   // No journal has to be read for this type, but a newer registry might have it.
-  expect((await node.actors({ type: RoomKey })).unreadable).toEqual([expect.stringContaining('the head')])
+  await expect(node.actors({ type: RoomKey })).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE' })
+  const partial = await node.actors({ type: RoomKey, allowPartial: true })
+  expect(partial.unreadable).toEqual([expect.stringContaining('the head')])
   expect(node.status().countsComplete).toBe(false)
   for (const peer of [0, 1, 2]) await mesh.restart(peer)
-  const early = await node.actors()
-  if (!early.unreadable) expect(namesIn(early)).toEqual(['a', 'b', 'c'])
+  expect(namesIn(await node.actors())).toEqual(['a', 'b', 'c'])
   await mesh.advance('30 seconds')
   expect(await node.actors()).not.toHaveProperty('unreadable')
   expect(node.status()).toMatchObject({ actorsTotal: 3, countsComplete: true })

@@ -156,6 +156,7 @@ test.each(['awake', 'asleep'])(
     expect(failed.first.map(({ name, code }) => `${name} ${code}`).sort()).toEqual(['e TAKEN', 'f TAKEN'])
     expect(changed.count).toBe(4)
     expect((await states('abcdefz')).map(({ email }) => email).join('')).toBe('1234956')
+    await expect(restore({ at, name: 'f' })).rejects.toMatchObject({ code: 'TAKEN' })
     expect((await restore({ at, deleteCreated: true })).failed.count).toBe(0)
     expect(await mesh.node.index(Account, 'email').get('6')).toMatchObject({ name: 'f' })
   },

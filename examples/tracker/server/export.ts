@@ -14,7 +14,6 @@ export async function* exportOf(node: MeshNode, user: User) {
     do {
       // By name, and not by the index: there a ticket that is closed meanwhile would move to another page.
       const page = await node.actors({ type: Ticket, prefix: `${team.id}_`, limit: 20, after })
-      if (page.unreadable) throw new Error('Some tickets are out of reach.')
       const tickets = await Promise.all(page.actors.map(({ name }) => read(name).catch(ifMissing)))
       for (const ticket of tickets) if (ticket) yield { ticket }
       after = page.next

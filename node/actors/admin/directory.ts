@@ -97,6 +97,22 @@ export class Directory {
     return { actors, unreadable: [...behind, ...unreadable] }
   }
 
+  /** Like {@link list}, but waits until no actor can be missing. Rejects with MESH_UNAVAILABLE. */
+  async listComplete(range: NameRange): Promise<Listed> {
+    const { clock, checkOpen } = this.#init
+    const until = clock.now() + TIMEOUT_MS
+    for (const pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS); ; await sleep(clock, pause.next())) {
+      checkOpen()
+      const listed = await this.list(range)
+      if (listed.unreadable.length === 0) return listed
+      if (clock.now() >= until)
+        throw new MeshUnavailableError(
+          `the list may lack actors: ${listed.unreadable.join('; ')}. Try again later, or give allowPartial: true to get those that are in reach`,
+          { executed: 'no' },
+        )
+    }
+  }
+
   async #listKnown({ prefix, after, limit }: NameRange): Promise<Listed> {
     const actors: FoundActor[] = []
     const unreadable = new Set<string>()

@@ -230,6 +230,10 @@ class Restore {
           { executed: 'unknown', cause },
         )
       })
+    // Whoever names one actor waits for an error, and does not search a report.
+    const [failure] = this.#tallies.failed.first
+    if (failure !== undefined && options.name !== undefined && !options.dryRun)
+      throw new MeshError(failure.code, `restoring ${type}/${failure.name} has failed: ${failure.why}`)
     const tallies = Object.entries(this.#tallies).map(([kind, { count, first }]) => [kind, { count, first }])
     return { at, undoAt, ...Object.fromEntries(tallies), examples: [...this.#examples.values()].flat() }
   }

@@ -1,6 +1,6 @@
-// `restoreActors` resolves although an actor fails. A test of one actor wants to hear of that.
+// `restoreActors` resolves although a name had no actor. A test of one actor wants to hear of that.
 
-import { BadInputError, MeshError } from '../../api/errors.ts'
+import { BadInputError } from '../../api/errors.ts'
 import type { RestoreActorsOptions, RestoredActors } from '../../api/restoring.ts'
 
 /** A node, or the `backups` of a runtime. */
@@ -15,8 +15,7 @@ export async function restoreOne(
   name: string,
   from: Pick<RestoreActorsOptions, 'record' | 'source'>,
 ): Promise<void> {
-  const { failed, changed, broughtBack, unchanged } = await restorer.restoreActors(type, { name, ...from })
-  for (const { code, why } of failed.first) throw new MeshError(code, why)
+  const { changed, broughtBack, unchanged } = await restorer.restoreActors(type, { name, ...from })
   if (changed.count + broughtBack.count + unchanged.count === 0)
     throw new BadInputError(`there was no actor ${type}/${name}`)
 }

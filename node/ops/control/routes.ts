@@ -18,7 +18,7 @@ import {
 } from '../../../checkpoint/shapes.ts'
 import { LARGEST_PAGE } from '../../api/actor-list.ts'
 import type { CLOSE } from '../../api/close.ts'
-import { CallCancelledError, MeshError } from '../../api/errors.ts'
+import { CallCancelledError } from '../../api/errors.ts'
 import type { IndexRange } from '../../api/indexes.ts'
 import type { KvEntry } from '../../api/kv.ts'
 import type { MeshNode } from '../../api/node.ts'
@@ -158,7 +158,7 @@ export const ROUTES = {
   'POST /v1/actors': operation(
     { type: optional(filled), prefix: optional(text()), after: optional(filled), limit: optional(positive) },
     CALL_MS,
-    (node, query) => node.actors(query),
+    (node, query) => node.actors({ ...query, allowPartial: true }),
   ),
   'GET /v1/reports': operation({}, ANSWER_MS, (node) => node.reports()),
   'GET /v1/metrics': operation({}, ANSWER_MS, (node) => node.metrics()),
@@ -328,10 +328,7 @@ export const ROUTES = {
   'POST /v1/restore-record': operation(
     { ...actor, record: positive },
     CALL_MS,
-    async (node, { type, ...from }) => {
-      const [failure] = (await node.restoreActors(type, from)).failed.first
-      if (failure !== undefined) throw new MeshError(failure.code, failure.why)
-    },
+    async (node, { type, ...from }) => void (await node.restoreActors(type, from)),
   ),
   'POST /v1/restore-actors': operation(
     {

@@ -15,9 +15,10 @@ const OPTIONS: Readonly<Record<keyof ActorQuery, true>> = {
   prefix: true,
   after: true,
   limit: true,
+  allowPartial: true,
 }
 
-/** Throws BadInputError. */
+/** Rejects with BadInputError or MeshUnavailableError. */
 export async function actorPage(driver: MeshDriver, runtime: Runtime, query: ActorQuery): Promise<ActorPage> {
   if (typeof query !== 'object' || query === null)
     throw new BadInputError(`actors() got ${inspect(query)}. Give options, as in actors({ type: 'Cart' })`)
@@ -37,11 +38,11 @@ export async function actorPage(driver: MeshDriver, runtime: Runtime, query: Act
     throw new BadInputError(
       `after is ${inspect(after)}: give the "next" of a page with the same type and prefix, or leave it out`,
     )
-  const { actors: found, unreadable } = await runtime.directory.list({
-    prefix: start,
-    after: after ?? '',
-    limit: limit + 1,
-  })
+  const { directory } = runtime
+  const range = { prefix: start, after: after ?? '', limit: limit + 1 }
+  const { actors: found, unreadable } = await (query.allowPartial
+    ? directory.list(range)
+    : directory.listComplete(range))
   return {
     actors: found.slice(0, limit).map((entry) => actorStatus(placedAsFound(entry), driver, runtime)),
     next: found.length > limit ? found[limit - 1]?.key : undefined,
