@@ -80,8 +80,7 @@ export class Ledger extends Actor<LedgerState> {
   /** Writes here, then in another ledger, and here again. All of it happens once, whatever fails in between. */
   async relay(token: string, type: string, name: string): Promise<Relayed> {
     this.state.tokens.push(`${token}.a`)
-    // The boot stands for a time or a random value: it differs in a rerun, and is the same in each run of a seed.
-    const other = (await this.context.actor(type, name).add!(`${token}.other`, this.context.boot)) as Seen
+    const other = (await this.context.actor(type, name).add!(`${token}.other`)) as Seen
     this.state.tokens.push(`${token}.b`)
     return { ...this.#seen(), other }
   }
@@ -89,8 +88,7 @@ export class Ledger extends Actor<LedgerState> {
   async mirror(token: string, type: string, name: string): Promise<Seen> {
     const { life, tokens } = this.state
     const base = JSON.stringify([this.context.key, life, tokens.length, brief(tokens.at(-1) ?? '')])
-    // A rerun may see another state, so the token identifies the call.
-    return (await this.context.actor(type, name).add!(`${token} saw ${base}`, token)) as Seen
+    return (await this.context.actor(type, name).add!(`${token} saw ${base}`)) as Seen
   }
   /** The same in a read-only method, which runs alongside writes. */
   async watch(token: string, type: string, name: string): Promise<Seen> {

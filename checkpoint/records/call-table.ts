@@ -17,7 +17,7 @@ import type { CallerId } from '../mesh-types.ts'
 import { bytes, count, flag, list, number, object, optional, text, tuple } from '../shapes.ts'
 import { erased } from './erased.ts'
 import { kept } from './kept.ts'
-import { type Match, NEW, readPath, SiblingCalls } from './sibling-calls.ts'
+import { identityOf, placesOf } from './nested-path.ts'
 
 export interface CallId {
   /** The boot that made the root call, or the actor whose task queue contained it; and the number of the call there. */
@@ -83,8 +83,8 @@ interface Caller {
   /** Of its large results. */
   bytes: number
   readonly entries: Map<number | string, Entry>
-  /** The nested calls among the entries, by number and route. Made on demand. */
-  siblings?: Map<number, Map<string, SiblingCalls>>
+  /** The paths of the nested calls among the entries, by number and place. Made on demand. */
+  places?: Map<number, Map<string, string>>
 }
 
 /** Callers with their low-water marks and entries, as a snapshot stores them. */
@@ -107,15 +107,14 @@ export const callTableData = list(
 )
 
 /** Most calls have no path, and a number is found faster than a new string. */
-const entryKey = ({ n, path }: Omit<CallId, 'caller'>): number | string => (path === '' ? n : `${n} ${path}`)
+const entryKey = ({ n, path }: Omit<CallId, 'caller'>): number | string =>
+  path === '' ? n : `${n} ${identityOf(path)}`
 
-function addSibling(caller: Caller, n: number, path: string): void {
-  const [route = ''] = path.split('.', 1)
-  caller.siblings ??= new Map()
-  const routes = caller.siblings.get(n) ?? new Map<string, SiblingCalls>()
-  const siblings = routes.get(route) ?? new SiblingCalls()
-  caller.siblings.set(n, routes.set(route, siblings))
-  siblings.add(path)
+function addPlaces(caller: Caller, n: number, path: string): void {
+  for (const place of placesOf(path)) {
+    caller.places ??= new Map()
+    caller.places.set(n, (caller.places.get(n) ?? new Map<string, string>()).set(place, path))
+  }
 }
 
 export class CallTable {
@@ -129,7 +128,7 @@ export class CallTable {
       const caller: Caller = { own, all, sent, bytes: 0, entries: new Map() }
       for (const [n, path, result, sequence] of entries) {
         table.#put(caller, { n, path, result, sequence })
-        if (path !== '') addSibling(caller, n, path)
+        if (path !== '') addPlaces(caller, n, path)
       }
       table.#callers.set(boot, caller)
     }
@@ -188,16 +187,9 @@ export class CallTable {
     return { kind: id.n < (id.path === '' ? caller.own : caller.all) ? 'expired' : 'new' } // [expired-never-runs]
   }
 
-  /**
-   * Finds the call that a nested one repeats under another path. `begun`: calls that have no entry yet, and will get one.
-   * `unwritten`: the path of its match among the calls that have left no record.
-   */
-  match(id: CallId, begun: readonly CallId[] = [], unwritten = ''): Match {
-    for (const { caller, n, path } of begun)
-      if (caller === id.caller && n === id.n) addSibling(this.#caller(caller), n, path)
-    const routes = this.#callers.get(id.caller)?.siblings?.get(id.n)
-    const call = routes && readPath(id.path)
-    return (call && routes.get(call.route)?.match(call, readPath(unwritten))) ?? NEW
+  /** The path of the nested call that has this place in the work with that ID (nested-path.ts). */
+  pathAt({ caller, n }: CallId, place: string): string | undefined {
+    return this.#callers.get(caller)?.places?.get(n)?.get(place)
   }
 
   settle(call: Omit<SettledCall, 'result'> & { readonly result: Result }, sequence: number): void {
@@ -206,7 +198,7 @@ export class CallTable {
     const result = typeof call.result === 'function' ? call.result : kept(call.result)
     this.#put(this.#caller(call.caller), { n, path, result, sequence })
     this.#changes++
-    if (path !== '') return addSibling(this.#caller(call.caller), n, path)
+    if (path !== '') return addPlaces(this.#caller(call.caller), n, path)
     if (isBoot(call.caller)) return
     const send = call.retryOf ?? call
     const sender = this.#caller(send.caller)
@@ -229,7 +221,7 @@ export class CallTable {
     for (const [key, entry] of caller.entries) {
       if (entry.n < (entry.path === '' ? caller.own : caller.all)) this.#remove(caller, key)
     }
-    if (caller.siblings) for (const n of caller.siblings.keys()) if (n < caller.all) caller.siblings.delete(n)
+    if (caller.places) for (const n of caller.places.keys()) if (n < caller.all) caller.places.delete(n)
   }
 
   /** The same for a table that is no part of a state, where low-water marks of unknown callers need not be kept. */

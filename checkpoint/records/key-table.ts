@@ -110,6 +110,11 @@ export class KeyTable {
     return this.#bytes
   }
 
+  /** `owner`: as {@link ownerIn} gives it. */
+  hasKeysOf(owner: string): boolean {
+    return this.#bytesByOwner.has(owner)
+  }
+
   /** Undefined if it is empty. */
   toData(): KeyTableData | undefined {
     return this.#lines.size === 0 ? undefined : [...this.#lines.values()]

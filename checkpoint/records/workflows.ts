@@ -20,7 +20,12 @@ export interface WorkflowStart {
   readonly trace?: Readonly<Record<string, string>> | undefined
 }
 
+/** A restore has brought a workflow back, whose further steps may have run before. `long ago`: their keys may have expired. */
+export type Restored = 'lately' | 'long ago'
+export const restored = optional(oneOf<Restored>('lately', 'long ago'))
+
 export interface WorkflowHead extends WorkflowStart {
+  readonly restored?: Restored | undefined
   readonly isCancelled?: boolean | undefined
   /** A workflow that was started under the same ID after the cancellation. It begins when this one has ended. */
   readonly next?: WorkflowStart | undefined
@@ -90,6 +95,7 @@ export const workflowHead = object<WorkflowHead>({
   failure: optional(setback),
   isUnfit: optional(flag),
   needsDryRun: optional(flag),
+  restored,
 })
 export const stepEntry = object<StepEntry>({
   name,

@@ -9,15 +9,15 @@ export interface HistoryOptions {
 }
 
 /**
- * The cause of a record: a call, the error of a call with a key or a session, the repeat of a nested call with other
- * arguments, an alarm, a workflow, a hook, a step in the commit of a transaction,
+ * The cause of a record: a call, the error of a call with a key or a session, a nested call without effect
+ * that was followed by one with an effect (`tried`), an alarm, a workflow, a hook, a step in the commit of a transaction,
  * the actor's task queue, `createActor`, `restartActor`, `deleteActor`, `restoreActors` or `importActor`. A
  * snapshot or hand-over is written for the log, for a new class or for the next host.
  */
 export type HistoryKind =
   | 'call'
   | 'threw'
-  | 'repeat'
+  | 'tried'
   | 'alarm'
   | 'workflow'
   | 'hook'

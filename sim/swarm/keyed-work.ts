@@ -57,8 +57,7 @@ export class KeyedWork {
       override state = { tokens: [] as number[] }
 
       async order(token: number, does: Request['does']): Promise<Places> {
-        const there =
-          does === 'calls' ? await this.context.actor(KEYED_TYPE, 'back').add!(token, this.context.boot) : -1
+        const there = does === 'calls' ? await this.context.actor(KEYED_TYPE, 'back').add!(token) : -1
         const here = this.add(token)
         await pause()
         if (does === 'throws') throw new Error('boom')

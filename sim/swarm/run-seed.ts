@@ -49,12 +49,14 @@ async function play(world: World): Promise<void> {
   if (world.kv) world.kv.running = false
   if (world.nested) world.nested.running = false
   if (world.keyed) world.keyed.running = false
+  if (world.reruns) world.reruns.running = false
   if (world.workflows) world.workflows.running = false
   world.oracle.running = false
   await swaps(world)
   const reader = world.live[0]!
   await world.nested?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
   await world.keyed?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
+  await world.reruns?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
   await world.workflows?.finish(mesh, reader, work.runtimes.get(reader.id)!, TASK_QUEUES_MS)
   // Sends are repeated, and their methods may call other actors each time.
   const endsMs = profile.taskQueue ? TASK_QUEUES_MS : profile.callTimeoutMs + 10_000

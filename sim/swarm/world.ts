@@ -26,6 +26,7 @@ import type { Named } from './looking-back.ts'
 import { NestedWork } from './nested-work.ts'
 import { offers } from './placing.ts'
 import type { FaultKind, Profile } from './profile.ts'
+import { BOOKKEEPER_TYPE, RerunWork } from './rerun-work.ts'
 import { WORKFLOW_TYPE, WorkflowWork } from './workflow-work.ts'
 import { Workload } from './workload.ts'
 
@@ -56,8 +57,9 @@ export class World {
   readonly kv: KvWork | undefined
   /** Undefined if the seed has no actor with a nested state. */
   readonly nested: NestedWork | undefined
-  /** Undefined if the seed has no calls with keys. */
+  /** These two are undefined if the seed has no calls with keys. */
   readonly keyed: KeyedWork | undefined
+  readonly reruns: RerunWork | undefined
   /** Undefined if the seed has no workflows. */
   readonly workflows: WorkflowWork | undefined
   readonly invariants: Invariants
@@ -102,6 +104,7 @@ export class World {
     this.kv = profile.kv ? new KvWork(profile, seededRandom(seed ^ 0x0b22)) : undefined
     this.nested = profile.nested ? new NestedWork(profile, seededRandom(seed ^ 0x0c33)) : undefined
     this.keyed = profile.keys ? new KeyedWork(profile, seededRandom(seed ^ 0x0e55)) : undefined
+    this.reruns = profile.keys ? new RerunWork(profile, seededRandom(seed ^ 0x2e20)) : undefined
     this.workflows = profile.workflows ? new WorkflowWork(profile, seededRandom(seed ^ 0x0f77)) : undefined
     // Has another class than the actors, so their journals contain only their own records.
     this.oracle = new Oracle({ replicas: 7 })
@@ -116,6 +119,7 @@ export class World {
         'Ledger',
         'WideLedger',
         KEYED_TYPE,
+        BOOKKEEPER_TYPE,
         WORKFLOW_TYPE,
         NESTED_TYPE,
       ],
@@ -167,6 +171,7 @@ export class World {
       ...(this.kv?.shards ?? []),
       ...(this.nested ? [this.nested.actor] : []),
       ...(this.keyed?.actors ?? []),
+      ...(this.reruns?.actors ?? []),
       ...(this.workflows?.actors ?? []),
     ]
   }
@@ -406,6 +411,7 @@ export class World {
       ...(this.kv?.wrong ?? []),
       ...(this.nested?.wrong ?? []),
       ...(this.keyed?.wrong ?? []),
+      ...(this.reruns?.wrong ?? []),
       ...(this.workflows?.wrong ?? []),
       ...[...this.outdated].map((id) => `${id} runs on an old state of its disk and does not know it`),
     ]
@@ -537,11 +543,13 @@ export class World {
     const runtime = this.work.start(this.mesh, peer, [
       ...(this.nested?.classes(peer) ?? []),
       ...(this.keyed?.classes(peer) ?? []),
+      ...(this.reruns?.classes(peer) ?? []),
       ...(this.workflows?.classes(peer) ?? []),
     ])
     this.kv?.start(this.mesh, peer, runtime)
     this.nested?.start(this.mesh, peer, runtime)
     this.keyed?.start(this.mesh, peer, runtime)
+    this.reruns?.start(this.mesh, peer, runtime)
     this.workflows?.start(this.mesh, peer, runtime)
     if (this.profile.rawJournals) this.oracle.write(this.mesh, peer)
     this.say(`${peer.id} runs as ${peer.driver.boot.slice(-6)}`)

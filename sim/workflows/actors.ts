@@ -61,7 +61,7 @@ export function actorsOf(peer: SimPeer, witness: Witness) {
       this.state.bookings.push([name, cents])
       if (next === undefined) return
       this.state.bookings.push([name, -1])
-      await this.context.actor(Account, next).pass(name, 1, rest, note())
+      await this.context.actor(Account, next).pass(name, 1, rest, this.context.time)
     }
     receive(name: string, sent: unknown): Promise<void> {
       show(name, this.context.idempotencyKey)
@@ -208,9 +208,9 @@ export function actorsOf(peer: SimPeer, witness: Witness) {
       const first = this.context.actor(Account, route[0]!).with(hasKey ? { idempotencyKey: step.key } : {})
       const id = this.context.randomUUID()
       show(name, id)
-      // After a throw, a key takes only the same arguments.
-      const isSteady = hasKey && failures > 0
-      await first.pass(name, 0, route.slice(1), isSteady ? { at: this.context.time, id } : note())
+      // A key stands for the arguments in a rerun. After a throw, it takes only the same ones.
+      const mayDiffer = hasKey && failures === 0
+      await first.pass(name, 0, route.slice(1), mayDiffer ? note() : { at: this.context.time, id })
       await sleep(peer.clock, ms)
       witness.saw(peer, `${name} ${fails ? 'throws' : 'returns'}`)
       if (!fails) return

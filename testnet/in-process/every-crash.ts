@@ -63,8 +63,8 @@ export async function everyCrash(options: EveryCrashOptions, scenario: Scenario)
   const crashes: string[] = []
   for (const crash of typeof only === 'function' ? all.filter(only) : all) {
     // Updates that follow real time can make fewer records than in the first run.
-    const { happened, reruns } = await new CrashRun(crash, crash.includes('together')).play(rest, scenario)
-    if (happened !== undefined) crashes.push([happened, ...reruns.changed].join('. '))
+    const { happened } = await new CrashRun(crash, crash.includes('together')).play(rest, scenario)
+    if (happened !== undefined) crashes.push(happened)
   }
   if (crashes.length > 0) return crashes
   throw new BadInputError(
@@ -129,10 +129,7 @@ class CrashRun implements Saboteur {
     } catch (cause) {
       const why = cause === this.#lost ? this.#halfDone : textOf(cause)
       if (why !== undefined)
-        throw new Error(
-          [`${this.#failure}.`, why, ...this.reruns.missed, ...this.reruns.changed, ...lines].join('\n'),
-          { cause },
-        )
+        throw new Error([`${this.#failure}.`, why, ...this.reruns.missed, ...lines].join('\n'), { cause })
     } finally {
       this.#isOver = true
       await mesh.close()

@@ -1,4 +1,4 @@
-// Work runs again, and passes other times and random values [rerun-finds-first-call]. Or its time ends while it holds a lock.
+// Work runs again, and makes the same calls or others [rerun-finds-first-call]. Or its time ends while it holds a lock.
 
 import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test } from 'vitest'
@@ -13,7 +13,7 @@ let afterAdd: (() => unknown) | undefined
 const keys: string[] = []
 
 class Book extends Actor {
-  static readonly options = { readOnly: ['lines'] }
+  static readonly options = { readOnly: ['lines', 'quote'] }
   override state = { lines: [] as string[] }
   lines(): string[] {
     return this.state.lines
@@ -51,6 +51,9 @@ class Book extends Actor {
   }
   linger(): Promise<unknown> {
     return aborted(this.context)
+  }
+  quote(_item: unknown): void {
+    keys.push(this.context.idempotencyKey)
   }
   charge(_note: unknown): void {
     keys.push(this.context.idempotencyKey)
@@ -91,8 +94,8 @@ const never = () => new Promise(() => {})
 const aborted = ({ signal }: ActorContext) =>
   new Promise((_, reject) => signal.addEventListener('abort', reject))
 
-async function start(by: string, code: typeof work, limits: StepOptions = {}) {
-  const mesh = await createTestMesh(options)
+async function start(by: string, code: typeof work, limits: StepOptions = {}, peers = 3) {
+  const mesh = await createTestMesh({ ...options, peers })
   onTestFinished(() => mesh.close())
   work = code
   runs = 0
@@ -120,27 +123,31 @@ async function start(by: string, code: typeof work, limits: StepOptions = {}) {
 }
 
 /** Its host crashes at the end of the first run. */
-async function crashing(by: string, code: typeof work) {
+async function crashing(by: string, code: typeof work, peers = 3) {
   let hangs = false
-  const { mesh, clerk, until, end } = await start(by, async (context, run) => {
+  const hanging: typeof work = async (context, run) => {
     await code(context, run)
     hangs = true
     if (run === 1) await never()
-  })
+  }
+  const { mesh, clerk, until, end } = await start(by, hanging, {}, peers)
   await until(() => hangs)
-  await mesh.crash(mesh.hostOf(clerk))
+  const host = mesh.hostOf(clerk)
+  await mesh.crash(host)
+  if (peers === 1) await mesh.restart(host)
   return end()
 }
 
 describe.each(KINDS)('the rerun of a %s', (by) => {
-  test('gets the first results, although it passes other times and IDs', async () => {
+  test('gets the first results for the same arguments, or the same key', async () => {
     const results: number[] = []
-    const ended = await crashing(by, async ({ actor }) => {
-      for (const item of ['a', 'b']) results.push(await actor(Book, 'shop').add(item, { at: new Date() }))
-      await actor(Book, 'between').forward('shop', 'c', randomUUID())
+    const ended = await crashing(by, async (context) => {
+      const { actor, time } = context
+      for (const item of ['a', 'b']) results.push(await actor(Book, 'shop').add(item, { at: time }))
+      await actor(Book, 'between').forward('shop', 'c', context.randomUUID())
       await actor(Book, 'between').with({ idempotencyKey: 'd' }).forward('shop', 'd', Date.now())
-      await actor(Book, 'bank').charge([30, Math.random()])
-      await actor(Book, 'cart').end(new Date())
+      await actor(Book, 'bank').charge([30, time])
+      await actor(Book, 'cart').end(time)
     })
     expect(ended).toMatchObject({ shop: 'a,b,c,d', errors: [] })
     expect(results).toEqual([1, 2, 1, 2])
@@ -161,28 +168,59 @@ describe.each(KINDS)('the rerun of a %s', (by) => {
     const ended = await crashing(by, async ({ actor }, run) => {
       for (const item of run === 1 ? 'ab' : 'c')
         await actor(Book, 'shop')
-          .add(item)
+          .add(item, 30)
           .catch(() => {})
     })
     expect([ended.shop, ...new Set(ended.errors), runs]).toEqual(['a,b', 'AMBIGUOUS_RERUN', 2])
   })
 })
 
-test.each([
-  ['another item', ['a'], ['b']],
-  ['a longer list', ['a', [1]], ['a', [1, 2]]],
-] as const)('a lone call with %s is no repeat', async (_, first, second) => {
-  const ended = await crashing('alarm', ({ actor }, run) =>
-    actor('Book', 'shop').add!(...(run === 1 ? first : second)),
-  )
-  expect(ended).toMatchObject({ shop: 'a', errors: ['AMBIGUOUS_RERUN'] })
+test.each<[string, typeof work]>([
+  ['another item', ({ actor }, run) => actor(Book, 'shop').add(run === 1 ? 'a' : 'b', 30)],
+  ['a later time', ({ actor }) => actor(Book, 'shop').add('a', new Date())],
+  ['a random value two calls down', ({ actor }) => actor(Book, 'between').forward('shop', 'a', randomUUID())],
+  [
+    'another method, because it sees its own first call',
+    async ({ actor }) => {
+      const shop = actor(Book, 'shop')
+      await ((await shop.lines()).length === 0 ? shop.add('a') : shop.free())
+    },
+  ],
+])('[ambiguous-rerun-fails]: a rerun with %s fails', async (_, code) => {
+  for (const peers of [1, 3])
+    expect(await crashing('alarm', code, peers)).toMatchObject({ shop: 'a', errors: ['AMBIGUOUS_RERUN'] })
 })
 
-test('a later call shows that a match was wrong', async () => {
-  const ended = await crashing('send', async ({ actor }, run) => {
-    for (const item of run === 1 ? 'a' : 'ba') await actor(Book, 'shop').add(item, new Date())
+test('[ambiguous-rerun-fails]: also if the first call has deleted its actor, or only used its key', async () => {
+  for (const method of ['end', 'charge'] as const) {
+    const { errors } = await crashing('alarm', ({ actor }, run) => actor(Book, 'cart')[method](run))
+    expect([errors, keys.length]).toEqual([['AMBIGUOUS_RERUN'], 1])
+  }
+})
+
+test('a call that has left no record does not pass its idempotency key on to another item', async () => {
+  await crashing('alarm', ({ actor }, run) => actor(Book, 'bank').quote(run))
+  expect(new Set(keys).size).toBe(2)
+})
+
+describe('[earlier-tries-are-stored]: after a crash of both actors, a call that was tried twice', () => {
+  const payTwice =
+    (note: () => unknown): typeof work =>
+    ({ actor }) => {
+      const pay = () => actor(Book, 'shop').addOrFail('paid', note())
+      return pay().catch(pay)
+    }
+
+  test('gets both first answers', async () => {
+    const steady = payTwice(() => 30)
+    expect(await crashing('alarm', steady, 1)).toMatchObject({ shop: 'paid', errors: [] })
+    expect(keys).toEqual(['paid', 'paid'])
   })
-  expect(ended).toMatchObject({ shop: 'a', errors: ['AMBIGUOUS_RERUN'] })
+
+  test('is not made a third time with other arguments', async () => {
+    const ended = await crashing('alarm', payTwice(Math.random), 1)
+    expect(ended).toMatchObject({ shop: 'paid', errors: ['AMBIGUOUS_RERUN'] })
+  })
 })
 
 test('with a key for each item, a rerun may change the items and their order', async () => {
@@ -217,19 +255,6 @@ test.each(TASKS)('[outage-uses-no-attempt]: a %s waits for an actor that is away
   isBroken = false
   expect(await end()).toMatchObject({ shop: 'paid', errors: [] })
   expect(await mesh.actor(Fragile, 'one').lines()).toEqual(['first', 'a'])
-})
-
-test('a call that the first run had to try twice is not made a third time', async () => {
-  const { end } = await start(
-    'step',
-    async (context, run) => {
-      const pay = () => context.actor(Book, 'shop').addOrFail('paid', Math.random())
-      await pay().catch(pay)
-      if (run === 1) await aborted(context)
-    },
-    { timeoutMs: 2000 },
-  )
-  expect(await end('10s')).toMatchObject({ shop: 'paid', errors: ['AMBIGUOUS_RERUN'] })
 })
 
 test('a call below a step that gives up on a slow actor does not run again', async () => {
@@ -283,9 +308,11 @@ describe('everyCrash', () => {
     })
   })
 
-  test('accepts names from the context, and mentions other arguments', async () => {
+  test('accepts names from the context, and rejects a random argument', async () => {
+    work = (context) => context.actor(Book, context.randomUUID()).add('a', context.time)
+    await tryAll()
     work = (context) => context.actor(Book, context.randomUUID()).add('a', Math.random())
-    expect(await tryAll()).toContainEqual(expect.stringContaining('passed other arguments'))
+    await expect(tryAll()).rejects.toThrow(/context.time.*idempotencyKey.*transaction/)
   })
 })
 

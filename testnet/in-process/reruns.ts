@@ -2,7 +2,7 @@
 // second one in its rerun. No peer can see that: the host that knew the first name is gone. A test mesh has seen both runs.
 
 import type { CallId } from '../../checkpoint/records/call-table.ts'
-import { readPath } from '../../checkpoint/records/sibling-calls.ts'
+import { readPath, siblingPlace } from '../../checkpoint/records/nested-path.ts'
 import { nameOfCall } from '../../node/actors/call/keys.ts'
 import type { OnRun } from './runs.ts'
 
@@ -10,9 +10,8 @@ interface Call {
   readonly id: string
   /** Its actor and method. */
   readonly to: string
-  /** The same for a call and its repeat. */
+  /** A call that replaces another one here makes its rerun fail by itself [ambiguous-rerun-fails]. */
   readonly place: string
-  readonly args: string
 }
 
 interface Work {
@@ -37,13 +36,8 @@ export class Reruns {
     this.#works.set(`${id} ${throws}`, work)
     const own: Call[] = []
     calls.onCall = (callId, call) => {
-      const { route, position, args } = readPath(callId.path)!
-      const made = {
-        id: nameOfCall(callId),
-        to: `${call.target.key}.${call.method}`,
-        place: `${route} ${position}`,
-        args,
-      }
+      const place = siblingPlace(readPath(callId.path)!)
+      const made = { id: nameOfCall(callId), to: `${call.target.key}.${call.method}`, place }
       own.push(made)
       work.calls.push(made)
     }
@@ -62,16 +56,6 @@ export class Reruns {
       !hasNewEffects || final.some(({ place }) => place === call.place)
         ? []
         : `The rerun of ${name} does not repeat its call of ${call.to}, whose effect stays. It calls ${[...new Set(final.map(({ to }) => to))].join(', ') || 'nothing'}. ${ADVICE}, or use a send`,
-    )
-  }
-
-  /** The same for calls that it has made with other arguments. */
-  get changed(): readonly string[] {
-    return this.#effects().flatMap(({ name, final, call }) =>
-      final.some(({ place }) => place === call.place) &&
-      !final.some(({ to, args }) => to === call.to && args === call.args)
-        ? `The rerun of ${name} passed other arguments to ${call.to}, and those of its first run count`
-        : [],
     )
   }
 

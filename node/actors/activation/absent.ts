@@ -13,11 +13,12 @@ import { calledBack, callerGone, notFound, recreated, wasStopped } from '../call
 import { type Answer, type CallFrame, errorAnswer, refusal } from '../messages/frames.ts'
 import { CREATE, isReserved } from '../type/reserved.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
-import { ambiguous, asFirst, matchOf, rememberedAnswer, storedError } from './answered-calls.ts'
+import { rememberedAnswer, storedError } from './answered-calls.ts'
 import { isSend } from './callers.ts'
 import { diskFullAnswer, mayGrow, permitFor } from './full-disk.ts'
 import { type Job, TOO_LATE } from './jobs.ts'
 import { answerOfKey } from './keyed-calls.ts'
+import { answerToRerun } from './reruns.ts'
 import type { HostServices } from './services.ts'
 import { optionsOfAdminCall } from './system-calls.ts'
 
@@ -48,13 +49,12 @@ export function answerWithoutObject(
   if (log !== undefined && !isTombstone(log) && !isEnding(log) && !isStopped && haltedBy === '')
     return undefined
   if (services.isGone(frame.id.caller)) return callerGone(frame, 'unknown')
-  const match = matchOf(log, frame)
-  if (match.kind === 'ambiguous') return errorAnswer(ambiguous(frame))
-  const repeated = asFirst(log, frame, match)
   const known =
-    rememberedAnswer(log, repeated) ?? (key && answerOfKey(log?.keys, repeated, key, services.clock.wall()))
-  const first = known?.answer ?? storedError(log, repeated)
+    rememberedAnswer(log, frame) ?? (key && answerOfKey(log?.keys, frame, key, services.clock.wall()))
+  const first = known?.answer ?? storedError(log, frame)
   if (first !== undefined) return first // [repeat-outlives-actor]
+  const toRerun = info.readOnly.has(method) ? undefined : answerToRerun(log, frame)
+  if (toRerun !== undefined) return toRerun
   if (haltedBy !== '') return { kind: 'retry', why: haltedBy, isHalted: true }
   if (isStopped) return refusal(wasStopped(actor))
   if (frame.alarm || ownSenderOf(frame) !== undefined) return refusal(recreated(actor))

@@ -8,6 +8,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
+import type { SettledKey } from '../../../checkpoint/records/key-table.ts'
 import { isEnding, isTaken } from '../../../checkpoint/records/records.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { BadInputError, MeshError } from '../../api/errors.ts'
@@ -23,6 +24,7 @@ import { checkRestore } from './index-checks.ts'
 import type { Job, Jobs } from './jobs.ts'
 import { quarantinedError, workOf } from './poison-checks.ts'
 import type { HostServices } from './services.ts'
+import { lineOfRestore } from './step-keys.ts'
 import {
   EXISTS,
   encodeWithin,
@@ -141,7 +143,8 @@ function replace(job: Job, { log, services }: Parts, replacement: Replacement, p
     ...withAlarms(target.taskQueue, replacement),
     ['health', forgiven(target.taskQueue.health)] as const,
   ]
-  commit(job, target, changes, did, target.state === stored.state ? undefined : patches)
+  const line = lineOfRestore(target, services)
+  commit(job, target, changes, did, target.state === stored.state ? undefined : patches, line)
   void services.reports.fit(entry)
   const watches = services.watches.of(entry.key)
   if (watches?.check()) watches.changed() // The check ends the watches on a stand-in.
@@ -154,6 +157,7 @@ function commit(
   changes: readonly TaskQueueChange[],
   did = `${frame.method} `,
   patches?: Uint8Array,
+  line?: SettledKey,
 ): void {
   log.commit(
     patches,
@@ -161,5 +165,6 @@ function commit(
     changes,
     false,
     did,
+    line,
   )
 }

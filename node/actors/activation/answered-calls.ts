@@ -6,9 +6,8 @@ import { type CallId, CallTable, LARGE_PAYLOAD_BYTES } from '../../../checkpoint
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { isErased } from '../../../checkpoint/records/erased.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
-import { type Match, NEW } from '../../../checkpoint/records/sibling-calls.ts'
 import type { CallerId } from '../../../mesh/ids.ts'
-import { AmbiguousRerunError, CallExpiredError } from '../../api/errors.ts'
+import { CallExpiredError } from '../../api/errors.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { attemptOf, errorAnswer } from '../messages/frames.ts'
 import { errorIdOf, isSend } from './callers.ts'
@@ -107,41 +106,11 @@ export function rememberedAnswer(log: ActorLog | undefined, frame: CallFrame): R
   return { answer: errorAnswer(new CallExpiredError(message, { executed: 'unknown' })) }
 }
 
-/** The error with which an entered call has ended [step-calls-finish]. */
+/** The error with which a nested call has ended [step-calls-finish], [earlier-tries-are-stored]. */
 export function storedError(log: ActorLog | undefined, frame: CallFrame): Answer | undefined {
   const threw = log?.calls.lookup(errorIdOf(frame.id))
   return threw?.kind === 'settled' ? answerIn(threw.result, frame) : undefined
 }
-
-/** Whether a nested write repeats one of an earlier run, which had other arguments or another position. */
-export function matchOf(log: ActorLog | undefined, { id }: CallFrame): Match {
-  if (log === undefined || id.path === '' || log.calls.lookup(id).kind !== 'new') return NEW
-  const cached = log.unrecorded?.match(id)
-  const match = log.calls.match(
-    id,
-    [...log.taskQueue.calls()].flatMap(({ by }) => by ?? []),
-    cached?.kind === 'repeat' ? cached.first : undefined,
-  )
-  if (match.kind === 'repeat' && match.isExact) return match
-  // A call that has changed nothing is better run again than answered for other arguments.
-  return cached?.kind === 'repeat' && cached.isExact ? cached : match
-}
-
-/** The frame under the ID of the call that it repeats, and with the key by which that has entered. */
-export function asFirst(log: ActorLog | undefined, frame: CallFrame, match = matchOf(log, frame)): CallFrame {
-  if (match.kind !== 'repeat') return frame
-  const id = { ...frame.id, path: match.first }
-  const entry = [...(log?.taskQueue.calls() ?? [])].find(
-    ({ by }) => by?.path === id.path && by.n === id.n && by.caller === id.caller,
-  )
-  return { ...frame, id, key: entry?.key ?? frame.key }
-}
-
-/** [ambiguous-rerun-fails] */
-export const ambiguous = ({ chain, actor, method }: CallFrame): Error =>
-  new AmbiguousRerunError(
-    `${chain.at(-1)} has run again after an interruption, and calls ${actor}.${method} several times, with other arguments or in another order than before. Nothing shows which calls are repeats, so its work may be half done: check that before you retry it, which repeats all its calls. Take times and IDs from this.context.time and this.context.randomUUID(). If the items or their order can change, give each call its own idempotencyKey`,
-  )
 
 /** What a repeat gets in place of an erased result. A send has no result to lose. */
 export function ifErased(result: Uint8Array, { actor, id }: CallFrame): Answer | undefined {

@@ -4,7 +4,7 @@
 //   among the ended senders. Both are committed and final, so the results that were kept for such a caller can go.
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
-import { errorPath } from '../../../checkpoint/records/sibling-calls.ts'
+import { errorPath } from '../../../checkpoint/records/nested-path.ts'
 import { type CallerId, isBoot } from '../../../mesh/ids.ts'
 import { digestOfSender } from '../../../mesh/registry/ended-senders.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'

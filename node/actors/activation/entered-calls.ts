@@ -31,6 +31,7 @@ import { mayGrow } from './full-disk.ts'
 import type { Job } from './jobs.ts'
 import { errorKeyOf, expiryOf } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
+import { lineOfStepCall } from './step-keys.ts'
 
 /** What the end of such a write adds to the log. */
 export interface Ending {
@@ -112,7 +113,12 @@ export class EnteredCalls {
     }
     return {
       seed,
-      calls: new NestedCalls({ root: { caller: this.#self, n, path: '' }, seed, ofStep }),
+      calls: new NestedCalls({
+        root: { caller: this.#self, n, path: '' },
+        seed,
+        ofStep,
+        restored: frame.restored,
+      }),
       lowWaterMarks: { own: 0, all: lowWaterMark },
       deadline,
       gate,
@@ -125,8 +131,11 @@ export class EnteredCalls {
   returned({ frame }: Job, result: Uint8Array): Ending {
     const { key, lowWaterMarks } = frame
     const entry = this.entryOf(frame)
+    const { log, services } = this.#init
     return {
-      line: key && { ...key, until: this.#until(key), result, isError: false },
+      line: key
+        ? { ...key, until: this.#until(key), result, isError: false }
+        : lineOfStepCall(log, services, entry?.by ?? frame.id, result),
       call: isFromTaskQueue(frame.id) && entry?.by ? { ...entry.by, lowWaterMarks, result } : undefined,
       changes: this.#end(entry),
     }

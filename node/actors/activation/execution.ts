@@ -53,7 +53,7 @@ import { listsOf, type TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { changesAlarms, changesWorkflows } from '../task-queue/task-queue-runner.ts'
 import type { TransactionCalls } from '../transaction/calls.ts'
 import { aborted } from '../transaction/limits.ts'
-import { CREATE, isForRuntime, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
+import { CREATE, isForRuntime, RESOLVE_WORKFLOW, RESTORE, TERMINATE } from '../type/reserved.ts'
 import { type AnsweredCalls, payloadOf, rememberedBytes } from './answered-calls.ts'
 import { isFromTaskQueue, isSend, kindOf } from './callers.ts'
 import type { Ending, EnteredCalls } from './entered-calls.ts'
@@ -65,6 +65,8 @@ import { keepEntries } from './kept-entries.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once } from './output-gate.ts'
 import { blamedFor, isJob } from './poison-checks.ts'
+import { earlierTries } from './reruns.ts'
+import { lineOfRestore } from './step-keys.ts'
 import { encodeWithin, endOf, endTrial, replacementIn, replacing, withAlarms } from './system-calls.ts'
 
 /** Replaces the result of a send, which nobody gets. A target may have many senders, and remembers a call of each. */
@@ -85,7 +87,7 @@ const hasCaller = ({ alarm, frame }: Job): boolean => alarm === undefined && !is
 
 /** For a run that does not enter the task queue. */
 function callsOf(frame: CallFrame, kind: CallKind): NestedCalls {
-  const { id, key, ofStep, resumes } = frame
+  const { id, key, ofStep, restored, resumes } = frame
   let known: Seed | undefined
   const seed = (): Seed => {
     known ??= seedOf(frame)
@@ -94,7 +96,7 @@ function callsOf(frame: CallFrame, kind: CallKind): NestedCalls {
   const root = resumes ?? attemptOf({ id, failures: id.path === '' ? frame.seed.throws : 0 })
   // Calls that clean up get IDs of their own, so a rerun could repeat what its first run has done.
   const isLast = (): boolean => key === undefined && !frame.lost && kind === 'plain'
-  return new NestedCalls({ root, seed, ofStep, ofRead: key, isLast })
+  return new NestedCalls({ root, seed, ofStep, restored, ofRead: key, isLast })
 }
 
 /** Nobody waits for a method whose attempt has failed. */
@@ -427,7 +429,7 @@ export class Execution {
       tasks.length > 0 ||
       ruleFor(kind, 'returned').record === 'result' ||
       this.#hasEntered(job) ||
-      // What it has done elsewhere goes by its position, so a rerun in another order has to find it [rerun-finds-first-call].
+      // Its ID may stand for an effect outside, which a rerun with other arguments would double [ambiguous-rerun-fails].
       (kind !== 'plain' && kind !== 'patient' && hasUsedId) ||
       this.#init.log.absence === 'provisional'
     )
@@ -670,8 +672,12 @@ export class Execution {
       ? { caller: id.caller, n: id.n, path: id.path, lowWaterMarks, result: kept, retryOf }
       : undefined
     const ending = isFinished(this.#kindOf(job)) ? this.#init.entered().returned(job, result) : undefined
+    const line = job.frame.method === RESTORE ? lineOfRestore(log, this.#init.services) : ending?.line
     const changes = [...taskQueue.settled(), ...added]
     if (ending !== undefined) changes.push(...ending.changes)
+    if (id.path !== '')
+      for (const tried of earlierTries(log, job.frame))
+        log.commit(undefined, tried, [], false, `#tried ${job.frame.method}`)
     log.keys?.forget(this.#init.services.taskQueue.clock.wall())
     if (log.absence === 'provisional') this.#comeIntoBeing()
     const isKnown = left || added.length > 0 || !hasCaller(job) || job.endClaim !== undefined
@@ -679,7 +685,7 @@ export class Execution {
     const relaxed = isKnown ? undefined : gate.relaxed(job.frame)
     const deferred = relaxed !== undefined
     this.#record(changes, patches, () => {
-      log.commit(patches, ending?.call ?? call, changes, deferred, did, ending?.line)
+      log.commit(patches, ending?.call ?? call, changes, deferred, did, line)
       job.isRecorded = true
     })
     // An alarm is how an actor follows the clock, which no read set has.

@@ -14,6 +14,7 @@
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, ownerIn, placeOf } from '../../../checkpoint/records/key-table.ts'
+import { identityOf } from '../../../checkpoint/records/nested-path.ts'
 import type { AlarmEntry } from '../../../checkpoint/records/task-queue.ts'
 import { actorOfCaller, type BootId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
 import { MailboxFullError } from '../../api/errors.ts'
@@ -96,7 +97,7 @@ function unwatch(job: Job): void {
   job.timer = undefined
 }
 
-const nameOf = ({ caller, n, path }: CallId): string => `${caller} ${n} ${path}`
+const nameOf = ({ caller, n, path }: CallId): string => `${caller} ${n} ${identityOf(path)}`
 
 /** The calls of a method keep their order, whoever owns them. */
 const userOf = ({ chain, key, owner = '' }: CallFrame): string =>

@@ -42,7 +42,7 @@ import type { LiveActorInit } from './live-actor-init.ts'
 import type { OutputGate } from './output-gate.ts'
 
 const MINUTE_MS = 60_000
-const KEY_MS = 24 * 60 * MINUTE_MS
+export const KEY_MS = 24 * 60 * MINUTE_MS
 /** Three times as long as a client resends. */
 const SESSION_MS = 15 * MINUTE_MS
 /** Keys are kept this much longer, because the clock of the next owner may be ahead. */

@@ -28,7 +28,6 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
-import { matchPath } from '../../../checkpoint/records/sibling-calls.ts'
 import type { AlarmEntry } from '../../../checkpoint/records/task-queue.ts'
 import type { WorkflowHead } from '../../../checkpoint/records/workflows.ts'
 import { invariant } from '../../../mesh/invariant.ts'
@@ -38,7 +37,7 @@ import { notFound, recreated, wasStopped } from '../call/call-errors.ts'
 import type { Executor } from '../execute/executor.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
-import { textOf } from '../messages/remote-error.ts'
+import { plainError, textOf } from '../messages/remote-error.ts'
 import { MOVE_PAUSE_MS } from '../task-queue/limits.ts'
 import { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { isStandIn } from '../type/actor-entry.ts'
@@ -47,14 +46,7 @@ import { checkMethod } from '../type/type-info.ts'
 import type { WatchWork } from '../watch/live-query.ts'
 import { WorkflowRuns } from '../workflow/runs.ts'
 import { isStoppedFor, mayCreate, ownSenderOf } from './absent.ts'
-import {
-  AnsweredCalls,
-  ambiguous,
-  asFirst,
-  matchOf,
-  rememberedAnswer,
-  storedError,
-} from './answered-calls.ts'
+import { AnsweredCalls, rememberedAnswer, storedError } from './answered-calls.ts'
 import { tooManyAnswers } from './backlog.ts'
 import type { Branch } from './branch.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
@@ -67,6 +59,7 @@ import { type Job, type Jobs, MOVING, TOO_LATE } from './jobs.ts'
 import { answerByKey, ifNoRoom } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { OutputGate, once } from './output-gate.ts'
+import { answerToRerun, withFirstKey } from './reruns.ts'
 import { isSuspect, registerSuspect, workflowPoisonChecks } from './suspects.ts'
 import { endOf, isAdminCall } from './system-calls.ts'
 import { Transactions } from './transactions.ts'
@@ -558,43 +551,25 @@ export class LiveActor {
     return this.#run(job) // [one-write-at-a-time], [own-state-is-exclusive]
   }
 
-  /** Gives a rerun's call the ID of the first call [rerun-finds-first-call]. False if that is ambiguous. */
-  #identify(job: Job): boolean {
-    const { frame } = job
-    const { entry, services, log } = this.#init
-    const { id, lowWaterMarks, method, chain } = frame
-    const match = matchOf(log, frame)
-    if (match.kind !== 'repeat' || match.first === id.path) return match.kind !== 'ambiguous'
-    // A later sibling may show that the match was wrong, also at the next owner [ambiguous-rerun-fails].
-    const call = { ...id, path: matchPath(id.path, match.first), lowWaterMarks, result: new Uint8Array() }
-    if (!this.#init.info.readOnly.has(method)) log.commit(undefined, call, [], false, `#repeat ${method}`)
-    job.frame = asFirst(log, frame, match)
-    if (match.isChanged) {
-      const message = `${chain.at(-1)} has run again, and calls ${method} with other arguments. Those of its first run count. For values that stay the same, use this.context.time and this.context.randomUUID()`
-      services.warn(entry, `a repeat of ${method} has other arguments`, new Error(message))
-    }
-    return true
-  }
-
   /** True if a call that has its turn must not run. Another run of the same work may have ended while it waited. */
   #answersInTurn(job: Job, reply: Reply): boolean {
-    const { log, entry, services } = this.#init
+    const { log, entry, info, services } = this.#init
     const answerWith = (answer: Answer): true => {
       this.#gate.answer(answer, once(this.#gate.confirmed(log.sequence)), reply)
       return true
     }
     if (job.frame.id.path !== '') {
-      if (!this.#identify(job)) {
-        const error = ambiguous(job.frame)
-        services.warn(entry, `a repeat of ${job.frame.method} is ambiguous`, error)
-        return answerWith(errorAnswer(error))
-      }
       const error = storedError(log, job.frame)
       if (error !== undefined) this.#entered.withdrawLetter(job.frame)
       // The first call may be a transaction whose participants lack their parts [decision-stays-until-applied].
       if (!error && log.taskQueue.hasCommits && this.#answeredCalls.answer(job.frame, reply)) return true
       const known = error ?? rememberedAnswer(log, job.frame)?.answer
       if (known !== undefined) return answerWith(known)
+      const toRerun = info.readOnly.has(job.frame.method) ? undefined : answerToRerun(log, job.frame)
+      if (toRerun?.kind === 'error')
+        services.warn(entry, `a repeat of ${job.frame.method} is refused`, plainError(toRerun.error))
+      if (toRerun !== undefined) return answerWith(toRerun)
+      job.frame = withFirstKey(log, job.frame)
     }
     const { frame } = job
     if (frame.key !== undefined) {

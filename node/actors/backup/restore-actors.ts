@@ -42,6 +42,7 @@ import type {
   SendBetween,
 } from '../../api/restoring.ts'
 import { checkHost } from '../../driver/rights.ts'
+import { KEY_MS } from '../activation/keyed-calls.ts'
 import { currentOf, FITS, type SentState, toSend } from '../activation/system-calls.ts'
 import type { Directory } from '../admin/directory.ts'
 import { ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'
@@ -301,7 +302,8 @@ class Restore {
     }
     const wanted = await this.#inPresentShape(then)
     const isSameLife = exists(now) && now.entry.incarnation === then.entry.incarnation
-    const alarms = isSameLife || now instanceof Error ? [] : plansOf(then)
+    const { past, present } = this.#init
+    const alarms = isSameLife || now instanceof Error ? [] : plansOf(then, past.moment.at, present.moment.at)
     const sent = { ...toSend(then), alarms, record: this.#init.options.record }
     if (now instanceof Error) return { kind: 'changed', name, sent }
     if (!exists(now)) return { kind: 'broughtBack', name, sent }
@@ -512,12 +514,17 @@ function isAwaited({ sender, n, incarnation }: Pending, target: Found): boolean 
   return (target?.calls.lookup({ caller: callerOf(sender), n, path: '' }).kind ?? 'new') === 'new'
 }
 
-/** The changes that give another incarnation the alarms and workflows of this one. */
-function plansOf({ taskQueue }: PastActor): readonly TaskQueueChange[] {
+/** The changes that give another incarnation the alarms and workflows that this one had `at` a time before `now`. */
+function plansOf({ taskQueue }: PastActor, at: number, now: number): readonly TaskQueueChange[] {
   const changes = [...taskQueue.alarms()].map((alarm) => setTo(alarm, alarm.plannedAt ?? alarm.at))
   // The numbers of steps belong to the old incarnation. A failed workflow fails again, and so gets a new dead letter.
   for (const { head, steps } of taskQueue.workflows.all()) {
-    changes.push(['finished', head.id], ['workflow', { ...head, failure: undefined }])
+    const open = [...steps.values()].filter(({ end }) => end === undefined)
+    const hasSlept = open.length > 0 && open.every(({ kind, dueAt = 0 }) => kind === 'sleep' && dueAt > now)
+    // [step-calls-outlast-restore]
+    const restored =
+      hasSlept || head.restored === 'long ago' ? head.restored : now - at < KEY_MS ? 'lately' : 'long ago'
+    changes.push(['finished', head.id], ['workflow', { ...head, failure: undefined, restored }])
     for (const step of steps.values()) changes.push(['step', head.id, { ...step, n: 0 }])
   }
   return changes

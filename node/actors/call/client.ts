@@ -434,7 +434,7 @@ export class Client {
   async #startNested(scope: CallScope, init: OutgoingCallInit, done: Resolve, failed: Reject): Promise<void> {
     const { target, method, signal } = init
     const { calls, isOver: isOrphan } = scope
-    const ofStep = calls?.init.ofStep
+    const { ofStep, restored } = calls?.init ?? {}
     // Hooks have no ID from which their calls could derive theirs, and an app has given up that of a call that it has aborted.
     const named = calls?.hasCleanedUp && !ofStep ? undefined : calls?.begin(init)
     const lowWaterMarks = { own: 0, all: scope.lowWaterMarks.all }
@@ -443,7 +443,15 @@ export class Client {
     const { id, seed, key } = named
     this.#start(
       scope,
-      { ...init, key, seed, isOrphan, ofStep, identity: { id, lowWaterMarks: () => lowWaterMarks } },
+      {
+        ...init,
+        key,
+        seed,
+        isOrphan,
+        ofStep,
+        restored,
+        identity: { id, lowWaterMarks: () => lowWaterMarks },
+      },
       done,
       failed,
     )

@@ -5,6 +5,7 @@ import { createHash, hash } from 'node:crypto'
 import { inspect } from 'node:util'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, ownerIn } from '../../../checkpoint/records/key-table.ts'
+import { identityOf } from '../../../checkpoint/records/nested-path.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { BadInputError } from '../../api/errors.ts'
@@ -18,9 +19,10 @@ const HASH_LENGTH = 22
 
 export const hashOf = (text: string): string => hash('sha256', text, 'base64url').slice(0, HASH_LENGTH)
 
-export const nameOfCall = ({ caller, n, path }: CallId): string => hashOf(`${n} ${path} ${caller}`)
+export const nameOfCall = ({ caller, n, path }: CallId): string =>
+  hashOf(`${n} ${identityOf(path)} ${caller}`)
 
-/** The whole seed of a call. The arguments of a nested one do not count, because a rerun may change them. */
+/** The whole seed of a call. The arguments of a nested one with a key do not count, because a rerun may change them. */
 export function seedOf({
   id,
   seed,
@@ -62,14 +64,14 @@ export function keyOf(options: InternalOptions, method: string, args: Uint8Array
   }
 }
 
-/** For a call with that seed which a keyed read makes [keyed-read-stores-nothing]. */
+/** For the call at that place of a keyed read [keyed-read-stores-nothing]. */
 export function derivedKey(
-  seed: Seed,
+  place: string,
   { name: its, isSession }: CallKey,
   method: string,
   args: Uint8Array,
 ): CallKey {
-  const name = ownerIn(its) + seed.id
+  const name = ownerIn(its) + hashOf(place)
   return { name, isSession, n: 0, floor: 0, digest: digestOf(method, args) }
 }
 

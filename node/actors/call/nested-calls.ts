@@ -1,20 +1,17 @@
 // The calls that one run of a method or a step makes: their IDs, by which a rerun finds the first results
-// (checkpoint/records/sibling-calls.ts), and how they have ended, which decides about a retry (repeat-rules.ts).
+// (checkpoint/records/nested-path.ts), and how they have ended, which decides about a retry (repeat-rules.ts).
 //
 // - [last-run-cleans-up] After an abort, a run may make calls only if no rerun follows, which would rely on their first
 //   results. It may then call further methods of the actors that it has written to. So `finally` frees a lock, while a loop
 //   stops, and no work begins at other actors.
 
 import { hash } from 'node:crypto'
-import { types } from 'node:util'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
-import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { type CallKey, placeOf } from '../../../checkpoint/records/key-table.ts'
-import { isPlain } from '../../../checkpoint/records/patches.ts'
+import { identityOf, readPath, siblingPlace, writePath } from '../../../checkpoint/records/nested-path.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import { contentOf, type NestedPath, readPath, writePath } from '../../../checkpoint/records/sibling-calls.ts'
+import type { Restored } from '../../../checkpoint/records/workflows.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { hash53 } from '../../../mesh/placement/hash.ts'
 import { AmbiguousRerunError, MeshError } from '../../api/errors.ts'
 import type { ErrorAnswer } from '../messages/frames.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
@@ -24,10 +21,6 @@ import type { Target } from './target.ts'
 
 /** An aborted run has this long to clean up. Then its actor goes on without it. */
 export const GRACE_MS = 5000
-/** Bounds the length of a path. Further values in the arguments tell no calls apart. */
-const MOST_VALUES = 24
-/** Larger arguments would block the event loop once more. So a rerun that changes them is ambiguous. */
-const MOST_BYTES = 1024 * 1024
 /** 72 bits, in base64: paths have to differ only within one root call. */
 const PART_LENGTH = 12
 /** The codes of calls that have got no answer from their method. A later run may get one. */
@@ -46,6 +39,8 @@ export interface NestedCallsInit {
   readonly seed: () => Seed
   /** It is a step, or stems from one. */
   readonly ofStep?: true | undefined
+  /** As in the head of that step's workflow. */
+  readonly restored?: Restored | undefined
   /** For a keyed read: the key from which its calls derive theirs [keyed-read-stores-nothing]. */
   readonly ofRead?: CallKey | undefined
   /** Asked when an aborted run wants to clean up. True if no rerun follows. */
@@ -100,27 +95,29 @@ export class NestedCalls {
     if (mayWrite && !this.hasCleanedUp)
       methods.set(target.key, (methods.get(target.key) ?? new Set()).add(method))
     const to = JSON.stringify([target.key, method, key && placeOf(key)])
-    const [above, before, args] = [readPath(root.path), counts.next(to), partOf(call.args)]
-    const path = writePath({
-      route: partOf(`${above?.route ?? root.path} ${to}`),
-      position: above ? `${above.position}-${before}` : `${before}`,
-      parent: above ? partOf(contentOf(above)) : '',
-      args,
-      times: `${counts.next(args + to)}`,
-      ...(key ? { shape: '', values: ['key'] } : outlineOf(call.args)), // A key says which call it is.
-    })
-    const id = { caller: root.caller, n: root.n, path }
-    const own = this.init.seed()
-    const seed = {
-      id: hashOf(`${own.id} ${own.throws ?? 0} ${before} ${to}`),
-      at: own.at,
+    const what = key ? to : `${to} ${partOf(call.args)}` // [rerun-finds-first-call]
+    const which = `${counts.next(`equal ${what}`)} ${what}`
+    const identity = partOf(`${identityOf(root.path)} ${which}`)
+    const { id: own, at, throws = 0 } = this.init.seed()
+    const above = readPath(root.path)
+    // Unlike the root's number, its seed outlasts a restore [step-calls-outlast-restore].
+    const parent = above ? siblingPlace(above) : `${own} ${root.path}`
+    // A call with a key has no rival for its place.
+    const [route, position] = key ? [identity, 0] : [partOf(`${parent} ${to}`), counts.next(to)]
+    // Nor does a read or a cleanup stand in for a write with another method.
+    const isCounted = mayWrite && !key && !this.hasCleanedUp
+    const slot = partOf(
+      isCounted ? `${parent} ${counts.next(target.key)} ${target.key}` : siblingPlace({ route, position }),
+    )
+    const id = {
+      caller: root.caller,
+      n: root.n,
+      path: writePath({ route, position, slot, throws, identity }),
     }
     this.onCall?.(id, call)
-    return {
-      id,
-      seed,
-      key: key ?? (ofRead && !call.system ? derivedKey(seed, ofRead, method, call.args) : undefined),
-    }
+    const derived =
+      ofRead && !call.system && derivedKey(`${own} ${throws} ${position} ${to}`, ofRead, method, call.args)
+    return { id, seed: { id: hashOf(`${own} ${throws} ${which}`), at }, key: key ?? (derived || undefined) }
   }
 
   failed({ target, method, key }: NestedCall, error: unknown, answer: ErrorAnswer | undefined): void {
@@ -170,24 +167,3 @@ const partOf = (data: string | Uint8Array): string => hash('sha256', data, 'base
 
 const isTransient = ({ code, cause }: ErrorFrame): boolean =>
   TRANSIENT.has(code) || (cause !== undefined && isTransient(cause))
-
-const shortHash = (text: string): string =>
-  (hash53(text.length > 100 ? partOf(text) : text) % 36 ** 5).toString(36)
-
-/** Describes the first values in the arguments, the outer ones first. */
-function outlineOf(args: Uint8Array): Pick<NestedPath, 'shape' | 'values'> {
-  const sizes: number[] = []
-  const values: string[] = []
-  const open = args.length > MOST_BYTES ? [] : [decodeUser(args, ({ type, name }) => `${type}/${name}`)]
-  for (const value of open) {
-    if (typeof value !== 'object' || value === null) values.push(shortHash(String(value)))
-    else if (types.isDate(value)) values.push('date')
-    else if (!Array.isArray(value) && !isPlain(value)) values.push(shortHash(partOf(encode(value))))
-    else {
-      const members: readonly unknown[] = Array.isArray(value) ? value : Object.values(value)
-      sizes.push(members.length)
-      open.push(...members.slice(0, MOST_VALUES - open.length))
-    }
-  }
-  return { shape: shortHash(sizes.join()), values }
-}

@@ -47,6 +47,7 @@
 
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
+import type { Restored } from '../../../checkpoint/records/workflows.ts'
 import {
   type ActorKey,
   type BootId,
@@ -117,6 +118,7 @@ export interface OutgoingCallInit extends Outgoing {
   readonly dropsResult?: true
   readonly onCost?: (ms: number) => void
   readonly ofStep?: true | undefined
+  readonly restored?: Restored | undefined
   readonly isLastSend?: true
   readonly resumes?: CallFrame['resumes']
   readonly retryOf?: CallFrame['retryOf']
@@ -502,6 +504,7 @@ export class OutgoingCall implements Waiting, Listener {
       ...(this.#init.dropsResult && { dropsResult: true }),
       ...(this.#init.isLastSend && { isLastSend: true }),
       ...(this.#init.ofStep && { ofStep: true }),
+      ...(this.#init.restored && { restored: this.#init.restored }),
       ...(this.#init.retryOf && { retryOf: this.#init.retryOf }),
       ...(this.#init.resumes && { resumes: this.#init.resumes }),
       ...(this.#init.transaction && { transaction: this.#init.transaction }),

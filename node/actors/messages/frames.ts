@@ -9,6 +9,7 @@ import {
 } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, callKey } from '../../../checkpoint/records/key-table.ts'
 import { type Seed, seed } from '../../../checkpoint/records/seed.ts'
+import { type Restored, restored } from '../../../checkpoint/records/workflows.ts'
 import {
   amount,
   bytes,
@@ -60,6 +61,8 @@ export interface CallFrame {
   readonly key?: CallKey | undefined
   /** It stems from a step, so it is finished once it has called others [step-calls-finish]. */
   readonly ofStep?: true | undefined
+  /** As in the head of that step's workflow [step-calls-outlast-restore]. */
+  readonly restored?: Restored | undefined
   /** How many hosts or threads were lost with the call; missing if none. */
   readonly lost?: number | undefined
   /** How many earlier attempts of this send have failed; missing if none [send-retry-keeps-number]. */
@@ -205,6 +208,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     durability: optional(oneOf('synced')),
     key: optional(callKey),
     ofStep: yes,
+    restored,
     owner: optional(text(64)),
     mustExist: yes,
     dropsResult: yes,

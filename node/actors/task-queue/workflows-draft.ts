@@ -125,7 +125,8 @@ export class WorkflowsDraft implements WorkflowsView {
     if (workflow.head.isUnfit) return this.#set(head)
     const steps = [...workflow.steps.values()]
     const failed = failedAfter(steps, begunAmong(steps).at(-1)?.tick ?? 0) // [retry-keeps-handled-errors]
-    this.#set({ ...head, needsDryRun: failedAfter(steps, 0).length > failed.length })
+    // Whoever retries a restored workflow has checked what it did before [step-calls-outlast-restore].
+    this.#set({ ...head, restored: undefined, needsDryRun: failedAfter(steps, 0).length > failed.length })
     for (const step of steps) {
       const isStuck = step.end ? failed.includes(step) : step.kind === 'step'
       if (isStuck || (head.isCancelled && isSkipped(step))) this.#changes.push(['step', id, reopened(step)])

@@ -177,7 +177,7 @@ export class TransactionCalls implements InTransaction {
     this.#open.add(open)
     this.#called.add(target.key)
     this.#counts ??= new Occurrences()
-    // As outside of a transaction, so that each attempt draws the same IDs.
+    // The arguments do not count, so that each attempt draws the same IDs.
     const to = JSON.stringify([target.key, method, undefined])
     const own = seed()
     return {

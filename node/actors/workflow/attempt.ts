@@ -62,7 +62,7 @@ export class Attempt {
 
   /** Call it in the turn that has recorded `step`. `isLast`: no attempt would follow. Rejects if the actor ends here. */
   async run(
-    { id: workflow, key, method, trace }: WorkflowHead,
+    { id: workflow, key, method, trace, restored }: WorkflowHead,
     step: StepEntry,
     closure: number,
     limitMs: number,
@@ -80,7 +80,13 @@ export class Attempt {
     const args = encode([stepKey, attempt, this.id])
     const id = { caller: actorCaller(entry.key, entry.incarnation), n, path: '' }
     const seed = (): Seed => seedOfName(key, step)
-    const calls = new NestedCalls({ root: id, seed, ofStep: true, isLast: () => this.#mayCleanUp(isLast()) })
+    const calls = new NestedCalls({
+      root: id,
+      seed,
+      ofStep: true,
+      restored,
+      isLast: () => this.#mayCleanUp(isLast()),
+    })
     let isLate = false
     const timeOut = (): void => {
       if (calls.hasCleanedUp) this.#outcome = 'ambiguous'

@@ -1,0 +1,130 @@
+// Methods whose reruns read something else than their first runs, often the effect of their own first calls. Each books two
+// items at another actor, which answers with the entry that it has made.
+//
+// - No call gets the answer of another one [rerun-finds-first-call].
+// - No item is booked twice, and an answered job has booked both [ambiguous-rerun-fails].
+// - A job that makes the same calls in each run, or gives them keys, is never ambiguous.
+
+import { actorKey } from '../../mesh/ids.ts'
+import type { Runtime } from '../../node/actors/runtime.ts'
+import { Actor } from '../../node/api/actor.ts'
+import { ActorError, MeshError } from '../../node/api/errors.ts'
+import { sleep } from '../../node/ports/timing.ts'
+import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
+import { lastCall } from './last-calls.ts'
+import type { Named } from './looking-back.ts'
+import type { Profile } from './profile.ts'
+
+export const BOOKKEEPER_TYPE = 'Bookkeeper'
+/** The longest pause after a call, in which faults can find the method half done. */
+const PAUSE_MS = 150
+/** These clients pause this many times as long as those of ledgers, so that they add little to the cost of a seed. */
+const SLOWER = 8
+
+/** What a job does with what it has read. */
+const HABITS = [
+  'ignores it',
+  'skips items',
+  'passes it on',
+  'passes it with a key',
+  'changes the method',
+] as const
+type Habit = (typeof HABITS)[number]
+
+type Entry = readonly [item: string, detail: number]
+
+const itemsOf = (job: number): string[] => [`${job}a`, `${job}b`]
+
+export class RerunWork {
+  readonly wrong: string[] = []
+  readonly actors: readonly Named[] = ['clerk', 'books'].map((name) => ({
+    type: BOOKKEEPER_TYPE,
+    name,
+    key: actorKey(BOOKKEEPER_TYPE, name),
+  }))
+  readonly #profile: Profile
+  readonly #random: () => number
+  readonly #answered: number[] = []
+  #jobs = 0
+  running = true
+
+  constructor(profile: Profile, random: () => number) {
+    this.#profile = profile
+    this.#random = random
+  }
+
+  /** The classes for a new process. */
+  classes({ clock }: SimPeer) {
+    const { wrong } = this
+    const pause = (): Promise<void> => sleep(clock, this.#random() * PAUSE_MS)
+    class Bookkeeper extends Actor<{ items: string[] }> {
+      static readonly options = { readOnly: ['all'] }
+      override state = { items: [] as string[] }
+
+      async work(job: number, habit: Habit): Promise<void> {
+        const books = this.context.actor(Bookkeeper, 'books')
+        const booked = await books.all()
+        for (const item of itemsOf(job)) {
+          if (habit === 'skips items' && booked.includes(item)) continue
+          const hasKey = habit === 'passes it with a key'
+          const method = habit === 'changes the method' && booked.includes(item) ? 'amend' : 'book'
+          const detail = habit === 'passes it on' || hasKey ? booked.length : 30
+          const entry = await books.with(hasKey ? { idempotencyKey: item } : {})[method](item, detail)
+          if (entry[0] !== item || (entry[1] !== detail && !hasKey))
+            wrong.push(`[rerun-finds-first-call]: ${method}(${item}, ${detail}) got the answer for ${entry}`)
+          await pause()
+        }
+      }
+      book(item: string, detail: number): Entry {
+        this.state.items.push(item)
+        return [item, detail]
+      }
+      amend(item: string, detail: number): Entry {
+        return this.book(item, detail)
+      }
+      all(): string[] {
+        return this.state.items
+      }
+    }
+    return [Bookkeeper]
+  }
+
+  start(mesh: SimMesh, peer: SimPeer, runtime: Runtime): void {
+    const isAlive = (): boolean => mesh.peers.get(peer.id) === peer
+    const later = (): void =>
+      void mesh.clock.set(this.#profile.paceMs * SLOWER * 2 * this.#random(), async () => {
+        if (!isAlive() || !this.running) return
+        await this.#call(runtime, isAlive)
+        later()
+      })
+    later()
+  }
+
+  /** Compares the answers with the last state. */
+  async finish(mesh: SimMesh, peer: SimPeer, runtime: Runtime, ms: number): Promise<void> {
+    const promised = this.#answered.flatMap(itemsOf)
+    const read = () => runtime.call(BOOKKEEPER_TYPE, 'books', 'all', [], { timeoutMs: ms })
+    const items = (await mesh.await(lastCall(mesh, peer, read), 2 * ms)) as string[]
+    for (const item of items.filter((each, at) => items.indexOf(each) < at))
+      this.wrong.push(`[ambiguous-rerun-fails]: ${item} was booked twice`)
+    for (const item of promised.filter((each) => !items.includes(each)))
+      this.wrong.push(`[ambiguous-rerun-fails]: the job was answered, but ${item} was never booked`)
+  }
+
+  async #call(runtime: Runtime, isAlive: () => boolean): Promise<void> {
+    const [job, habit] = [this.#jobs++, HABITS[Math.floor(this.#random() * HABITS.length)]!]
+    const options = { timeoutMs: this.#profile.callTimeoutMs }
+    try {
+      await runtime.call(BOOKKEEPER_TYPE, 'clerk', 'work', [job, habit], options)
+      if (isAlive()) this.#answered.push(job)
+    } catch (error) {
+      const cause = error instanceof ActorError ? error.cause : error
+      const isSteady = habit === 'ignores it' || habit === 'passes it with a key'
+      const isExpected =
+        cause instanceof MeshError &&
+        cause.code !== 'KEY_REUSED' &&
+        !(isSteady && cause.code === 'AMBIGUOUS_RERUN')
+      if (!isExpected && isAlive()) this.wrong.push(`job ${job}, which ${habit}: ${error}`)
+    }
+  }
+}
