@@ -17,9 +17,9 @@ import type { Profile } from './profile.ts'
 
 export const BOOKKEEPER_TYPE = 'Bookkeeper'
 /** The longest pause after a call, in which faults can find the method half done. */
-const PAUSE_MS = 150
-/** These clients pause this many times as long as those of ledgers, so that they add little to the cost of a seed. */
-const SLOWER = 8
+const PAUSE_MS = 1000
+/** Several, so that most hosts have one that is at work. */
+const CLERKS = ['ann', 'bea', 'cyd']
 
 /** What a job does with what it has read. */
 const HABITS = [
@@ -37,7 +37,7 @@ const itemsOf = (job: number): string[] => [`${job}a`, `${job}b`]
 
 export class RerunWork {
   readonly wrong: string[] = []
-  readonly actors: readonly Named[] = ['clerk', 'books'].map((name) => ({
+  readonly actors: readonly Named[] = [...CLERKS, 'books'].map((name) => ({
     type: BOOKKEEPER_TYPE,
     name,
     key: actorKey(BOOKKEEPER_TYPE, name),
@@ -58,9 +58,14 @@ export class RerunWork {
     const { wrong } = this
     const pause = (): Promise<void> => sleep(clock, this.#random() * PAUSE_MS)
     class Bookkeeper extends Actor<{ items: string[] }> {
-      static readonly options = { readOnly: ['all'] }
+      // After a throw, the calls of a retry would be new ones.
+      static readonly options = { readOnly: ['all'], retry: { attempts: 1 } }
       override state = { items: [] as string[] }
 
+      /** Unlike a call, an alarm also runs again if its caller is lost. */
+      plan(job: number, habit: Habit): void {
+        this.schedule.after(0, this.work, job, habit)
+      }
       async work(job: number, habit: Habit): Promise<void> {
         const books = this.context.actor(Bookkeeper, 'books')
         const booked = await books.all()
@@ -69,7 +74,13 @@ export class RerunWork {
           const hasKey = habit === 'passes it with a key'
           const method = habit === 'changes the method' && booked.includes(item) ? 'amend' : 'book'
           const detail = habit === 'passes it on' || hasKey ? booked.length : 30
-          const entry = await books.with(hasKey ? { idempotencyKey: item } : {})[method](item, detail)
+          const call = books.with(hasKey ? { idempotencyKey: item } : {})[method](item, detail)
+          const entry = await call.catch((error: MeshError) => {
+            const isSteady = habit === 'ignores it' || hasKey
+            if (error.code === 'KEY_REUSED' || (isSteady && error.code === 'AMBIGUOUS_RERUN'))
+              wrong.push(`[rerun-finds-first-call]: job ${job}, which ${habit}: ${error}`)
+            throw error
+          })
           if (entry[0] !== item || (entry[1] !== detail && !hasKey))
             wrong.push(`[rerun-finds-first-call]: ${method}(${item}, ${detail}) got the answer for ${entry}`)
           await pause()
@@ -92,7 +103,7 @@ export class RerunWork {
   start(mesh: SimMesh, peer: SimPeer, runtime: Runtime): void {
     const isAlive = (): boolean => mesh.peers.get(peer.id) === peer
     const later = (): void =>
-      void mesh.clock.set(this.#profile.paceMs * SLOWER * 2 * this.#random(), async () => {
+      void mesh.clock.set(this.#profile.paceMs * 2 * this.#random(), async () => {
         if (!isAlive() || !this.running) return
         await this.#call(runtime, isAlive)
         later()
@@ -114,17 +125,13 @@ export class RerunWork {
   async #call(runtime: Runtime, isAlive: () => boolean): Promise<void> {
     const [job, habit] = [this.#jobs++, HABITS[Math.floor(this.#random() * HABITS.length)]!]
     const options = { timeoutMs: this.#profile.callTimeoutMs }
+    const method = this.#random() < 0.5 ? 'work' : 'plan'
     try {
-      await runtime.call(BOOKKEEPER_TYPE, 'clerk', 'work', [job, habit], options)
-      if (isAlive()) this.#answered.push(job)
+      await runtime.call(BOOKKEEPER_TYPE, CLERKS[job % CLERKS.length]!, method, [job, habit], options)
+      if (isAlive() && method === 'work') this.#answered.push(job)
     } catch (error) {
       const cause = error instanceof ActorError ? error.cause : error
-      const isSteady = habit === 'ignores it' || habit === 'passes it with a key'
-      const isExpected =
-        cause instanceof MeshError &&
-        cause.code !== 'KEY_REUSED' &&
-        !(isSteady && cause.code === 'AMBIGUOUS_RERUN')
-      if (!isExpected && isAlive()) this.wrong.push(`job ${job}, which ${habit}: ${error}`)
+      if (!(cause instanceof MeshError) && isAlive()) this.wrong.push(`job ${job}: ${error}`)
     }
   }
 }
