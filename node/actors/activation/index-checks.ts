@@ -82,12 +82,15 @@ export interface IndexKeys {
   readonly all: readonly string[]
   readonly added: readonly string[]
   readonly isChanged: boolean
+  readonly wasUnfit: boolean
   /** Also true if only a value has changed. Only with `needsAll`. */
   readonly movesRows: boolean
 }
 
 export const addedIn = (keys: readonly IndexKeys[]): readonly AddedKeys[] =>
-  keys.flatMap(({ index, added }) => (added.length === 0 || !index.isUnique ? [] : { index, keys: added }))
+  keys.flatMap(({ index, added, wasUnfit }) =>
+    added.length === 0 || !index.isUnique ? [] : { index, keys: added, isRepair: wasUnfit },
+  )
 
 const areEqual = (a: Entries, b: Entries): boolean => Buffer.compare(encodeEntries(a), encodeEntries(b)) === 0
 
@@ -135,6 +138,6 @@ export function keysOf(
     const added = all.filter((key) => !(had instanceof Map && had.has(key))) // [claim-added-keys]
     const isChanged = added.length > 0 || !(had instanceof Map && had.size === all.length)
     const movesRows = needsAll === true && (isChanged || (had instanceof Map && !areEqual(had, has)))
-    return { index, all, added, isChanged, movesRows }
+    return { index, all, added, isChanged, wasUnfit, movesRows }
   })
 }

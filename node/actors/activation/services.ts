@@ -29,6 +29,8 @@ import type { ActorTurns } from './turns.ts'
 
 /** The sortable keys that a change adds to a unique index. */
 export interface AddedKeys {
+  /** The function fails for the state before the change, or that state is unfit. */
+  readonly isRepair: boolean
   readonly index: IndexInfo
   readonly keys: readonly string[]
 }

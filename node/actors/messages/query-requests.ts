@@ -215,9 +215,12 @@ export interface QueryRequest {
 /** The two lowest names for each sortable key that has any. One of them may be the asker's. */
 export type NamesByKey = readonly (readonly [key: string, names: readonly string[]])[]
 
+/** The encoded entries of an actor, with the definition of the index that has made them. */
+export type KeptRows = readonly [definition: string, entries: Uint8Array]
+
 export interface QueryAnswer extends IndexStatus {
-  /** For `kept`: the encoded entries of each, or null. It ends early if they are large. */
-  readonly kept?: readonly (Uint8Array | null)[]
+  /** For `kept`: the rows of each, or null. It ends early if they are large. */
+  readonly kept?: readonly (KeptRows | null)[]
   /** With a page: the names of its order, for its cursor. */
   readonly orders?: readonly number[]
   /** This replica may have other keys than that of the page before had. */
@@ -272,7 +275,7 @@ export const QUERY = requestType(
     outdated: optional(count),
     failed: optional(count),
     failures: optional(list(object({ name: text(), why: text() }))),
-    kept: optional(list(nullable(bytes))),
+    kept: optional(list(nullable(tuple<KeptRows>(name, bytes)))),
     orders: optional(orderNames),
     isReordered: optional(flag),
     isSeen: optional(flag),
@@ -288,6 +291,10 @@ export interface ClaimRequest {
   readonly type: string
   /** A unique one. */
   readonly index: string
+  /** That of the actor. */
+  readonly name: string
+  /** The index cannot read its present state. */
+  readonly isRepair: boolean
   /** Sortable keys, for which the asker has noted its intent. */
   readonly keys: readonly string[]
   /** The definition that has made them. */
@@ -313,6 +320,8 @@ export const CLAIM = requestType(
   object<ClaimRequest>({
     type: name,
     index: name,
+    name: text(),
+    isRepair: flag,
     keys: list(bound, MOST_ROWS),
     definition: name,
     promised: optional(ballot),

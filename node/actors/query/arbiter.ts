@@ -46,7 +46,7 @@ export interface ArbitratedRows {
   /** Resolves when the rows have every call that was answered before. */
   catchUp(): Promise<void>
   /** The holders in the rows as they are, or why those cannot tell whether a key of that definition is free. */
-  holders(keys: readonly string[], definition: string): Promise<NamesByKey | string>
+  holders(claim: ClaimRequest): Promise<NamesByKey | string>
 }
 
 interface Round {
@@ -80,15 +80,15 @@ export class Arbiter {
 
   /** Rejects if an owner or the registry cannot be reached. */
   async rule(claim: ClaimRequest): Promise<Ruling> {
-    const { keys, definition, promised } = claim
+    const { keys, promised } = claim
     if (promised) this.#note(promised)
     const last = this.#isCurrent(claim) && !keys.some((key) => this.#heard.has(key)) ? this.#last : undefined
     for (const key of keys) this.#heard.set(key, this.#begun)
     this.#claimed += keys.length
-    const quick = last && (await this.#ruling(last, keys, definition))
+    const quick = last && (await this.#ruling(last, claim))
     if (quick?.why === '' && quick.holders.length === 0 && this.#claimed <= KEYS_PER_ROUND) return quick
     // A holder may have given the key up by now.
-    return this.#ruling(await this.#rounds.request(), keys, definition)
+    return this.#ruling(await this.#rounds.request(), claim)
   }
 
   /** [arbiter-sees-all-claims] */
@@ -105,13 +105,14 @@ export class Arbiter {
     if (this.#ballot === undefined || compareBallots(ballot, this.#ballot) > 0) this.#ballot = ballot
   }
 
-  async #ruling({ owners, intents }: Round, keys: readonly string[], definition: string): Promise<Ruling> {
+  async #ruling({ owners, intents }: Round, claim: ClaimRequest): Promise<Ruling> {
+    const { keys, definition } = claim
     // [one-function-per-claim]. Such an owner would not see that its key is the same as this one.
     const isEarlier = (host: Able): boolean =>
       rankOf(definitionAt(host, this.#type, this.#index) ?? definition) < rankOf(definition)
     const holders = owners.some(isEarlier)
       ? 'a host with an earlier version of it still has actors of the type'
-      : await this.#rows.holders(keys, definition)
+      : await this.#rows.holders(claim)
     if (typeof holders === 'string') return { why: holders, holders: [], rivals: [] }
     return {
       why: '',

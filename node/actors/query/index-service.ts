@@ -4,6 +4,8 @@
 // - [index-is-whole] An index does not answer while it lacks the entries of a sound actor, or its function has never worked
 //   for most. A few unfit states stop nobody else.
 // - [one-function-per-claim] A unique key is free only if all rows are from the definition that has made the key.
+// - [unknown-key-may-be-any] Nor is a key free while an actor has failed whose rows are from another definition, or whose
+//   unfit state has no rows. Its old key says nothing about its new one, so other actors take no values until it is repaired.
 // - [reordered-cursor-is-refused] A page continues only from one with the same order of rows. A release changes the keys of
 //   each replica at another time, so a cursor names that order.
 // - [duplicates-are-shown] Actors that share a key of a unique index are named in its status and in the log.
@@ -40,6 +42,7 @@ import { Arbiter } from './arbiter.ts'
 import { chosenHosts, definitionAt } from './index-hosts.ts'
 import {
   actorsIn,
+  doubtfulIn,
   failedIn,
   IndexTable,
   outdatedIn,
@@ -115,6 +118,9 @@ function whyNotReady({ indexer, stored }: IndexReplica): string {
     progress < 1 ? `it is being built, and has read ${Math.floor(100 * progress)} %` : 'it is catching up'
   return problem === '' ? doing : `${doing}. It waits, because ${problem}`
 }
+
+const whyInDoubt = ({ failure }: IndexReplica, actors: number): string =>
+  `any value may belong to ${actors === 1 ? 'an actor' : `one of ${actors} actors`} whose rows cannot be made. The status of the index lists them: deploy a class that can read their states, or repair or delete them${failure ? `. The first is ${JSON.stringify(failure[0])}: ${failure[1]}` : ''}`
 
 export const digestOfResult = (result: Uint8Array): string => hash('sha256', result, 'base64url')
 
@@ -291,7 +297,7 @@ export class IndexService {
     const table = this.#table!
     const all = this.#replicas.get(type.name) ?? new Map<string, IndexReplica>()
     const added = indexes.map((info): IndexReplica => {
-      const stored = found?.get(info.title) ?? table.create(info)
+      const stored = found?.get(info.title) ?? table.create(info, found !== undefined)
       return { info, stored, waiters: new RangeWaiters() }
     })
     this.#replicas.set(type.name, all)
@@ -360,8 +366,8 @@ export class IndexService {
   ): Promise<QueryAnswer> {
     const replica = this.#replicaOf(type, index)
     if (kept !== undefined) {
-      const entries = await this.#table!.entries(replica.stored, kept)
-      return { ...(await this.#statusOf(replica)), kept: entries.map((its) => its ?? null) }
+      const rows = await this.#table!.entries(replica.stored, kept)
+      return { ...(await this.#statusOf(replica)), kept: rows }
     }
     if (selection === undefined) return this.#fullStatusOf(replica)
     if (replica.stored.makers[UNKNOWN] !== undefined) this.#fetchShards(type, index)
@@ -466,20 +472,24 @@ export class IndexService {
       return { why: (await this.#unbuilt(replica)).why, holders: [], rivals: [] }
     replica.arbiter ??= new Arbiter(this.#parts, type, index, {
       catchUp: () => replica.indexer!.catchUp(),
-      holders: (keys, definition) => this.#holders(replica, keys, definition),
+      holders: (asked) => this.#holders(replica, asked),
     })
     return replica.arbiter.rule(claim)
   }
 
   async #holders(
     replica: IndexReplica,
-    keys: readonly string[],
-    definition: string,
+    { keys, definition, name, isRepair }: ClaimRequest,
   ): Promise<NamesByKey | string> {
     const before = outdatedIn(replica.stored, definition)
+    const doubtful = doubtfulIn(replica.stored, definition)
+    const isDoubtful = doubtful > 0 && (await this.#table!.isDoubtful(replica.stored, name, definition))
     const found = await this.#table!.holders(replica.stored, keys, 2)
     if (!replica.indexer!.isServing) throw new Error('has just changed its replica')
     const outdated = Math.max(before, outdatedIn(replica.stored, definition)) // [one-function-per-claim]
+    // [unknown-key-may-be-any]. Two such actors must not keep each other from being repaired.
+    const others = Math.max(doubtful, doubtfulIn(replica.stored, definition)) - Number(isDoubtful)
+    if (outdated === 0 && others > 0 && !(isDoubtful && isRepair)) return whyInDoubt(replica, others)
     // Also if most actors have failed: their repair takes values, too.
     if (outdated === 0) return keys.flatMap((key, n) => (found[n]!.length > 0 ? [[key, found[n]!]] : []))
     const { why } = await this.#statusOf(replica)

@@ -22,7 +22,8 @@ const unused = (): never => expect.unreachable()
 /** Takes up the index that `sorted` has, as after a restart. */
 async function open(sorted: SortedTable = new MemoryTable()) {
   const table = new IndexTable(sorted, unused, expect.unreachable as () => void, () => 1)
-  const stored: StoredIndex = (await table.load())[0] ?? table.create({ title: 'T.indexes.i' } as IndexInfo)
+  const stored: StoredIndex =
+    (await table.load())[0] ?? table.create({ title: 'T.indexes.i' } as IndexInfo, false)
   const selections: Selection[] = []
   const select = async (selection: Selection) => {
     selections.push(selection)

@@ -21,7 +21,7 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Change, SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import type { IndexKey, IndexRow, PrefixCount } from '../../api/indexes.ts'
 import { textOfRow } from '../call/selection.ts'
-import { MOST_ORDERS, type Position, type Selection } from '../messages/query-requests.ts'
+import { type KeptRows, MOST_ORDERS, type Position, type Selection } from '../messages/query-requests.ts'
 import { BEYOND, END, partsIn, sortable } from '../type/index-keys.ts'
 import { type IndexInfo, isUniqueDefinition } from '../type/indexes.ts'
 import type { Cursor } from './cursor.ts'
@@ -44,6 +44,7 @@ const SWEEP_ROWS = 512
 /** [write-has-few-bytes]. On its way into the table, a tiny entry takes a hundred times its encoded size. */
 export const WRITE_BYTES = 128 * 1024
 const SHARED_ORDERS = MOST_ORDERS - 1
+const NO_ENTRIES = encode([]).slice()
 
 export interface StoredIndex {
   readonly n: number
@@ -57,6 +58,10 @@ export interface StoredIndex {
   makers: Readonly<Record<string, number>>
   /** Those that have failed, and have never had rows. */
   lacking: number
+  /** The actors that have failed and may have keys, by their `keptBy`. */
+  keepers: Readonly<Record<string, number>>
+  /** A release has added it to the other indexes of its type. So an actor that has never had rows here has held no value. */
+  readonly isAdded: boolean
   /** The keys with several rows. Undefined unless it has been unique. */
   doubled: number | undefined
   /** It has been unique since before its first row, so a key without a number has no rows. */
@@ -111,6 +116,16 @@ export const unknownIn = ({ makers }: StoredIndex): number => makers[UNKNOWN] ??
 export const outdatedIn = (index: StoredIndex, definition: string): number =>
   actorsIn(index) - failedIn(index) - (index.makers[definition] ?? 0)
 
+/** The actors that have failed, and whose keys under that definition are not known. */
+export const doubtfulIn = ({ keepers }: StoredIndex, definition: string): number =>
+  Object.entries(keepers).reduce((sum, [keptBy, count]) => sum + (keptBy === definition ? 0 : count), 0)
+
+/** Undefined for an actor that has not failed, or is known to have had no keys. */
+function keeperOf({ isAdded }: StoredIndex, made: Made | undefined): string | undefined {
+  const hadKeys = made?.entries ? !isSame(made.entries, NO_ENTRIES) : !isAdded
+  return made?.maker === FAILED && hadKeys ? made.keptBy : undefined
+}
+
 const isSame = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean =>
   a && b ? Buffer.compare(a, b) === 0 : a === b
 
@@ -147,8 +162,8 @@ export class IndexTable {
     })
   }
 
-  create({ title }: IndexInfo): StoredIndex {
-    const counts = { rows: 0, makers: {}, lacking: 0, doubled: undefined }
+  create({ title }: IndexInfo, isAdded: boolean): StoredIndex {
+    const counts = { rows: 0, makers: {}, lacking: 0, keepers: {}, isAdded, doubled: undefined }
     return { n: ++this.#last, title, cursor: undefined, ...counts, verified: '', orders: [this.#newOrder()] }
   }
 
@@ -225,13 +240,19 @@ export class IndexTable {
     return false
   }
 
-  /** The encoded entries of the first of these actors, as far as they have any. */
-  async entries(index: StoredIndex, names: readonly string[]): Promise<readonly (Uint8Array | undefined)[]> {
+  /** The entries of the first of these actors, as far as they have any. */
+  async entries(index: StoredIndex, names: readonly string[]): Promise<readonly (KeptRows | null)[]> {
     const found = await this.#firstEntries(
       [index],
       names.map((name) => [name, undefined]),
     )
-    return found.map(([made]) => made?.entries)
+    return found.map(([made]) => (made?.entries ? [made.keptBy ?? made.maker, made.entries] : null))
+  }
+
+  /** Whether {@link doubtfulIn} counts that actor. */
+  async isDoubtful(index: StoredIndex, name: string, definition: string): Promise<boolean> {
+    const [header] = await this.#headers([headerKey(index.n, name)])
+    return (keeperOf(index, header) ?? definition) !== definition
   }
 
   async withoutEntries({ n }: StoredIndex, names: readonly string[]): Promise<readonly string[]> {
@@ -494,18 +515,28 @@ const isSameEntry = (a: Entry, b: Entry): boolean => isSameKey(a[0], b[0]) && is
 const shown = ([prefix, count]: Counted): PrefixCount => ({ prefix: partsIn(prefix), count })
 
 const isAlike = (a: Made | undefined, b: Made | undefined): boolean =>
-  a?.maker === b?.maker && a?.shape === b?.shape && a?.why === b?.why && isSame(a?.entries, b?.entries)
+  a?.maker === b?.maker &&
+  a?.shape === b?.shape &&
+  a?.why === b?.why &&
+  a?.keptBy === b?.keptBy &&
+  isSame(a?.entries, b?.entries)
 
 /** [unfit-keeps-rows] */
 const keeping = (old: Made | undefined, made: Made): Made =>
   old?.entries !== undefined && (made.maker === FAILED || made.maker === UNKNOWN)
-    ? { ...made, shape: old.shape, entries: old.entries }
+    ? { ...made, shape: old.shape, entries: old.entries, keptBy: old.keptBy ?? old.maker }
     : made
 
 function tally(index: StoredIndex, made: Made | undefined, by: 1 | -1): void {
   if (made === undefined) return
-  const { [made.maker]: count = 0, ...others } = index.makers
-  index.makers = count + by === 0 ? others : { ...others, [made.maker]: count + by }
+  const counted = ({ ...counts }: Record<string, number>, key: string) => {
+    counts[key] = (counts[key] ?? 0) + by
+    if (counts[key] === 0) delete counts[key]
+    return counts
+  }
+  const keeper = keeperOf(index, made)
+  index.makers = counted(index.makers, made.maker)
+  if (keeper !== undefined) index.keepers = counted(index.keepers, keeper)
   if (made.maker === FAILED && made.entries === undefined) index.lacking += by
 }
 

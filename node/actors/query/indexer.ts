@@ -9,7 +9,7 @@ import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
 import { type ActorKey, actorKey, nameOfActor } from '../../../mesh/ids.ts'
 import { CursorExpiredError } from '../../api/errors.ts'
 import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
-import { NAMES_PER_BATCH, QUERY, type Selection, type Wanted } from '../messages/query-requests.ts'
+import { type KeptRows, NAMES_PER_BATCH, QUERY, type Selection, type Wanted } from '../messages/query-requests.ts'
 import type { IndexInfo } from '../type/indexes.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Arbiter } from './arbiter.ts'
@@ -372,7 +372,10 @@ export class Indexer {
         replica,
         failed.map(([name]) => name),
       )
-      for (const [name, made] of failed) made![i] = { ...made![i]!, entries: kept.get(name) }
+      for (const [name, made] of failed) {
+        const [keptBy, entries] = kept.get(name) ?? []
+        if (entries) made![i] = { ...made![i]!, entries, keptBy }
+      }
       if (firstLeft !== undefined) updates.length = updates.findIndex(([name]) => name === firstLeft)
     }
     return updates
@@ -390,7 +393,7 @@ export class Indexer {
       const rows = own && given?.[0] !== info.definition ? rowsOf(shapes, info, actor, own) : given
       if (!rows)
         return {
-          maker: why ? FAILED : UNKNOWN,
+          ...(why ? { maker: FAILED, keptBy: UNKNOWN } : { maker: UNKNOWN }),
           shape,
           why: why ?? 'no host with this index has converted its state yet',
         }
@@ -406,9 +409,9 @@ export class Indexer {
   async #keptElsewhere(
     { info, stored }: IndexReplica,
     failed: readonly string[],
-  ): Promise<{ readonly kept: ReadonlyMap<string, Uint8Array>; readonly firstLeft?: string | undefined }> {
+  ): Promise<{ readonly kept: ReadonlyMap<string, KeptRows>; readonly firstLeft?: string | undefined }> {
     const { table, mesh, requests, type } = this.#init
-    const found = new Map<string, Uint8Array>()
+    const found = new Map<string, KeptRows>()
     const names = await table.withoutEntries(stored, failed)
     if (names.length === 0) return { kept: found }
     const others = rankedHosts(mesh.registry!, type.name, info.name).filter(
@@ -419,7 +422,7 @@ export class Indexer {
       others.map(({ boot }) => requests.ask(boot, QUERY, asked, ANSWER_MS).catch(() => undefined)),
     )
     for (const answer of answers)
-      for (const [n, entries] of answer?.kept?.entries() ?? []) if (entries) found.set(names[n]!, entries)
+      for (const [n, rows] of answer?.kept?.entries() ?? []) if (rows) found.set(names[n]!, rows)
     const answered = Math.min(...answers.map((answer) => answer?.kept?.length || names.length))
     return { kept: found, firstLeft: names[answered] }
   }

@@ -19,6 +19,8 @@ export interface Made {
   readonly entries?: Uint8Array | undefined
   /** Why the actor has failed, or is unknown. */
   readonly why?: string | undefined
+  /** For an actor that has failed: the definition that has made its kept entries, or `UNKNOWN` if its state is unfit and it has none. */
+  readonly keptBy?: string | undefined
 }
 
 /** Its `entries` are only the first piece of so many `bytes`. */
@@ -32,13 +34,14 @@ type Line = readonly [
   first: Uint8Array | undefined,
   why: string | undefined,
   bytes: number,
+  keptBy: string | undefined,
 ]
 
 export const headerKey = (n: number, name: string): string => `${n} a${name}`
 
 export function headerOf(value: Uint8Array): Header {
-  const [maker, shape, entries, why, bytes] = decode(value) as Line
-  return { maker, shape, entries, why, bytes }
+  const [maker, shape, entries, why, bytes, keptBy] = decode(value) as Line
+  return { maker, shape, entries, why, bytes, keptBy }
 }
 
 export const hasPieces = (header: Header | undefined): header is Header => (header?.bytes ?? 0) > PIECE_BYTES
@@ -68,7 +71,7 @@ export async function readWhole(
 export function changesFor(n: number, name: string, before?: Made, after?: Made): readonly Change[] {
   const bytes = after?.entries?.length ?? 0
   const piece = (at: number) => after?.entries?.subarray(at * PIECE_BYTES, (at + 1) * PIECE_BYTES)
-  const line: Line | undefined = after && [after.maker, after.shape, piece(0), after.why, bytes]
+  const line: Line | undefined = after && [after.maker, after.shape, piece(0), after.why, bytes, after.keptBy]
   const pieces = pieceKeys(n, name, Math.max(bytes, before?.entries?.length ?? 0)).map((key, at): Change => {
     const value = piece(at + 1)
     return value?.length ? [key, value] : [key]

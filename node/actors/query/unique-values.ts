@@ -38,7 +38,6 @@ import {
   MOST_ROWS,
   type Ruling,
 } from '../messages/query-requests.ts'
-import type { IndexInfo } from '../type/indexes.ts'
 import { placementOf } from './arbiter.ts'
 import { BUILDING_MS, QUERY_MS } from './index-client.ts'
 import { compareUnique, replicasFor } from './index-hosts.ts'
@@ -181,15 +180,12 @@ export class UniqueValues {
   }
 
   /** Undefined if the keys were free at some moment after this call. Rejects with TakenError. */
-  async #look(
-    actor: ActorKey,
-    { index, keys }: AddedKeys,
-    claimant: Claimant,
-  ): Promise<Obstacle | undefined> {
+  async #look(actor: ActorKey, added: AddedKeys, claimant: Claimant): Promise<Obstacle | undefined> {
+    const { index, keys } = added
     const name = nameOfActor(actor)
     const asked: Promise<Ruling>[] = []
     for (let from = 0; from < keys.length; from += MOST_ROWS)
-      asked.push(this.#ask(typeOfActor(actor), index, keys.slice(from, from + MOST_ROWS)))
+      asked.push(this.#ask(actor, { ...added, keys: keys.slice(from, from + MOST_ROWS) }))
     const rulings = await Promise.all(asked).catch(reasonOf)
     if (typeof rulings === 'string')
       return { kind: 'outage', why: `${index.title} cannot be read: ${rulings}` }
@@ -232,7 +228,11 @@ export class UniqueValues {
   }
 
   /** All owners try the replicas in the same order, so the first that is ready becomes the arbiter. */
-  async #ask(type: string, { name: index, definition }: IndexInfo, keys: readonly string[]): Promise<Ruling> {
+  async #ask(
+    actor: ActorKey,
+    { index: { name: index, definition }, keys, isRepair }: AddedKeys,
+  ): Promise<Ruling> {
+    const type = typeOfActor(actor)
     const { mesh, requests, checkOpen } = this.#parts
     const refusals: string[] = []
     let unready: Ruling | undefined
@@ -243,6 +243,8 @@ export class UniqueValues {
         const claim = {
           type,
           index,
+          name: nameOfActor(actor),
+          isRepair,
           keys,
           definition,
           promised,
