@@ -214,7 +214,7 @@ test('it finds stored work, jobs and types that have lost their code, and a layo
   expect(linesOf(await check(release, '--type', 'Mailer'))).toEqual(like(ofJob, ofMailer))
 })
 
-test('a higher version is warned of the stored work that has arguments', async () => {
+test('a higher version has to declare the stored work that has arguments, and is warned if it has no way back', async () => {
   class Order extends Actor {
     override state = {}
     place(euros: number): void {
@@ -230,18 +230,31 @@ test('a higher version is warned of the stored work that has arguments', async (
   }
   const { node, mesh, check } = await stage({ actors: { Account, Order } })
   await node.actor(Order, 'o').place(20)
-  await node.migrate(Order)
   const release = (members: string): string => `${account()}
     export class Order extends Actor {
       ${members}
       state = {}
       place() {} _pay() {} _remind() {} _expire() {}
     }`
-  expect((await check(release(''))).warnings).toEqual([])
-  const { code, out } = await mesh(release('static version = 1; static migrate(state) { return state }'))
-  expect(out.match(/^\S+(?=: warning)/gm)).toEqual(['Order._pay', 'Order._remind'])
-  expect(out).toContain('no problems, 2 warnings')
+  expect(await check(release(''))).toMatchObject({ ok: true, warnings: [] })
+  const raised = (more: string) => release(`static version = 1; static migrate = (state) => state; ${more}`)
+  const undeclared = await check(raised(''))
+  expect(linesOf(undeclared)).toEqual(
+    like(
+      /^arguments Order._pay Order\/o: the workflow "pay" would wait: .*migrateWork/,
+      /^arguments Order._remind/,
+    ),
+  )
+  expect(undeclared.warnings.map(({ subject }) => subject)).toEqual(['Order', 'Order.migrateWork'])
+  const picky = `static migrateWork = { 0: (work) => work.method === '_pay' ? work : work.no.such }`
+  expect(linesOf(await check(raised(picky)))).toEqual(
+    like(/^arguments Order._remind .*migrateWork\[0\] failed/),
+  )
+  const unchanged = `static migrateWork = { 0: 'unchanged' }`
+  const { code, out } = await mesh(raised(unchanged))
+  expect(out).toMatch(/^Order: warning: this release cannot simply be rolled back.*no problems, 1 warning/ms)
   expect(code).toBe(0)
+  expect((await check(raised(`${unchanged}; static downgrade = (state) => state`))).warnings).toEqual([])
 })
 
 test('the dead letter of a change needs its consumer', async () => {
@@ -385,7 +398,9 @@ test('the real command checks a mesh whose archive has a key, bounds its report,
   expect(out).toMatch(
     /^Account: 9 states would fail\n( {2}Account\/kid-[0-4]: .*too young\n){5} {2}and 4 more\n/,
   )
-  expect(out).toMatch(/\nAccount.indexes.byAge: unchanged\n\nTried 12 states as of \S+: 1 problem\./)
+  expect(out).toMatch(
+    /\nAccount.indexes.byAge: unchanged\n\nTried 12 states as of \S+: 1 problem, 2 warnings\./,
+  )
   expect(out).not.toContain('migrating')
   expect(readdirSync(TMPDIR)).toEqual([])
 })

@@ -187,7 +187,7 @@ export {
   type PeerMetrics,
   TIME_BOUNDS_MS,
 } from './api/metrics.ts'
-export type { MigrateOptions } from './api/migrations.ts'
+export type { MigrateOptions, StoredWork } from './api/migrations.ts'
 export type {
   ActorHere,
   ActorRecovered,

@@ -68,6 +68,8 @@ interface SendExtras {
   /** The time of the next attempt, in wall-clock milliseconds. */
   readonly retryAt?: number | undefined
   readonly origin?: Origin | undefined
+  /** That of the target's class for which the arguments are meant. Left out if they are right for every version. */
+  readonly version?: number | undefined
 }
 
 /** Optional fields of an alarm. */
@@ -81,6 +83,8 @@ interface AlarmExtras {
   readonly throws?: number | undefined
   /** It waits for a retry with the same calls, and so keeps its number. */
   readonly isPaused?: boolean | undefined
+  /** That of the class for which the arguments are meant. Left out if there are none. */
+  readonly version?: number | undefined
 }
 
 /** Milliseconds between two runs, or the times of a calendar. 0: it runs once. */
@@ -126,6 +130,8 @@ export interface CallEntry {
   readonly method: string
   /** Encoded. */
   readonly args: Uint8Array
+  /** That of the class for which the arguments are meant. */
+  readonly version: number | undefined
   /** When it expires, in wall-clock milliseconds. */
   readonly until: number
   /** The call runs again only if its caller retries it. */
@@ -227,6 +233,7 @@ type CallLine = readonly [
   seed: Seed,
   by?: CallId | undefined,
   ofStep?: true | undefined,
+  version?: number | undefined,
 ]
 type SendLine = readonly [
   n: number,
@@ -291,6 +298,7 @@ const sendExtras = optional(
     failures: optional(count),
     retryAt: optional(time),
     origin: optional(origin),
+    version: optional(count),
   }),
 )
 const alarmExtras = optional(
@@ -300,6 +308,7 @@ const alarmExtras = optional(
     seedId: optional(name),
     throws: optional(count),
     isPaused: optional(flag),
+    version: optional(count),
   }),
 )
 const calendar = tuple<[string, string]>(name, name)
@@ -316,6 +325,7 @@ const call = [
   seed,
   optional(callId),
   optional(oneOf(true)),
+  optional(count),
 ]
 const decision = [count, name, list(name), count]
 const prepared = object<PreparedEntry>({
@@ -436,8 +446,8 @@ export class TaskQueue {
       ({ sequence, attempt, participants, stamp }) => [sequence, attempt, participants, stamp] as const,
     )
     const calls = [...this.calls()].map(
-      ({ isInterrupted, id, n, key, method, args, until, seed, by, ofStep }) =>
-        [isInterrupted, id, n, key, method, args, until, seed, by, ofStep] as const,
+      ({ isInterrupted, id, n, key, method, args, until, seed, by, ofStep, version }) =>
+        [isInterrupted, id, n, key, method, args, until, seed, by, ofStep, version] as const,
     )
     return [
       this.#last,
@@ -642,10 +652,25 @@ export class TaskQueue {
     }
   }
 
-  #call([id, n, key, method, args, until, seed, by, ofStep]: CallLine, isInterrupted: boolean): void {
+  #call(
+    [id, n, key, method, args, until, seed, by, ofStep, version]: CallLine,
+    isInterrupted: boolean,
+  ): void {
     this.#calls ??= new Map()
     this.#calls.delete(id) // the newest comes last
-    this.#calls.set(id, { id, n, key, method, args: kept(args), until, seed, by, ofStep, isInterrupted })
+    this.#calls.set(id, {
+      id,
+      n,
+      key,
+      method,
+      args: kept(args),
+      until,
+      seed,
+      by,
+      ofStep,
+      version,
+      isInterrupted,
+    })
     this.#raise(n)
   }
 

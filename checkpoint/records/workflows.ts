@@ -16,6 +16,8 @@ export interface WorkflowStart {
   readonly method: string
   /** Encoded. */
   readonly args: Uint8Array
+  /** That of the class for which the arguments, and the results of all steps, are meant. */
+  readonly version: number
   readonly startedAt: number
   readonly trace?: Readonly<Record<string, string>> | undefined
 }
@@ -85,6 +87,7 @@ const start = {
   key: name,
   method: name,
   args: bytes,
+  version: count,
   startedAt: number,
   trace: optional(record(name, name)),
 }

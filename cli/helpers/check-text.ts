@@ -33,10 +33,8 @@ const WORDS: Readonly<Record<Finding['kind'], (finding: Finding) => readonly [st
     `${counted(count, 'piece', 'pieces')} of stored work could not run`,
     'Keep it until that work is over. "mesh explain <type>/<name>" and "mesh dead-letters" show it.',
   ],
-  arguments: ({ count }) => [
-    `warning: ${counted(count, 'piece', 'pieces')} of stored work would run with the arguments of an earlier version`,
-    'migrate converts only states. If the shape of these arguments or of the results of steps has changed, keep this method for the old shape, and give new work a new method.',
-  ],
+  arguments: ({ count }) => [`${counted(count, 'piece', 'pieces')} of stored work could not be converted`],
+  rollback: () => ['warning: this release cannot simply be rolled back'],
 }
 
 function findingText(finding: Finding): string {

@@ -91,7 +91,7 @@ export function disowned(
 ): ShardEntry {
   const { notices = [], ...next } = asPlacedNext(state, shard)
   // The next owner may run a repaired class.
-  const lasting = notices.filter(({ status }) => status !== 'failing')
+  const lasting = notices.filter(({ status }) => status !== 'failing' && status !== 'held')
   return {
     ...next,
     ...(lasting.length > 0 && { notices: lasting }),

@@ -156,8 +156,11 @@ export type Tally = readonly [epoch: number, created: number, deleted: number]
 /** What every peer shows about an actor, also while it is passivated. */
 export interface Notice {
   readonly actor: ActorKey
-  /** `unfit`: its state cannot be converted. Unlike `failing`, that stays when its shard moves. */
-  readonly status: 'running' | 'failing' | 'unfit' | 'halted' | 'stopped'
+  /**
+   * `held`: it answers calls, but its class cannot convert some of its stored work. `unfit`: its state cannot be converted.
+   * Unlike `failing` and `held`, that stays when its shard moves.
+   */
+  readonly status: 'running' | 'failing' | 'held' | 'unfit' | 'halted' | 'stopped'
   readonly text: string
 }
 

@@ -11,6 +11,7 @@ import { StateError } from './errors.ts'
 import type { ActorHistory, HistoryOptions } from './history.ts'
 import type { Change, ChangesOptions, Indexes, IndexOf, StatesOf } from './indexes.ts'
 import type { KeyValueStore } from './kv.ts'
+import type { StoredWork } from './migrations.ts'
 import { callOfActor } from './running-call.ts'
 import { scheduleOf, workflowsOf } from './schedule.ts'
 import type { Schedule } from './schedule-types.ts'
@@ -231,6 +232,16 @@ export interface ActorClass<A extends AnyActor = AnyActor> {
   /** The reverse of `migrate`, for a rollback: `mesh actors migrate <type> --to <version>` runs it on every state. */
   // biome-ignore lint/suspicious/noExplicitAny: as above
   downgrade?(state: any, toVersion: number, args: any[]): object
+  /**
+   * Says what becomes of the alarms, sends and workflows that other versions have stored, such as
+   * `{ 0: (work) => …, 1: 'unchanged' }`. Each key is such a version. Its function gets a copy of the work, and returns it
+   * with the arguments and results of the next version towards this one. It may run several times for the same work.
+   *
+   * Work with arguments or results waits while an entry is missing or throws, and the status of its actor says why.
+   */
+  readonly migrateWork?: Readonly<
+    Record<number, 'unchanged' | (string & {}) | ((work: StoredWork) => StoredWork)>
+  >
   /**
    * A synchronous [Standard Schema](https://standardschema.dev) of the state, as from zod. A migration whose result it refuses
    * has failed, and so has an import. `mesh check` tries it on every state. Calls are not checked.

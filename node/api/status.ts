@@ -24,7 +24,7 @@ export interface ActorStatus {
   readonly epoch: number
   /** How many owners of its shard have crashed. */
   readonly restarts: number
-  /** Why it is waiting. */
+  /** Why it is waiting, or why some of its work is. */
   readonly cause?: string
   /** Its state cannot be converted. That stops no other actor, and no roll-out. */
   readonly unfit?: true

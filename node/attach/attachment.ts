@@ -169,13 +169,15 @@ export class Attachment {
   }
 
   async #send(
-    { target, method, args }: Requests['send'][0],
+    { target, method, args, workVersion }: Requests['send'][0],
     options: CallOptions,
     { back }: Asked<undefined>,
   ): Promise<void> {
     const { runtime } = this.#init.peer
     const { promise, resolve } = Promise.withResolvers<void>()
-    await runtime.client.send(runtime.targetOf(target), method, args, options, () => resolve())
+    await runtime.client.send({ ...runtime.targetOf(target), workVersion }, method, args, options, () =>
+      resolve(),
+    )
     back(undefined).catch(() => {})
     await promise
   }

@@ -356,6 +356,7 @@ class ProcessNode {
     this.#forward({
       kind: 'send',
       ...call,
+      body: () => ({ ...call.body(), workVersion: target.info?.workVersion }),
       trace: tracing.tracer?.later(),
       lasts: 'for ever',
       back: () => resolve(),

@@ -4,6 +4,7 @@ import type { Referent } from '../../checkpoint/records/reference.ts'
 import type { BootId } from '../../mesh/ids.ts'
 import type { Forwarded } from '../actors/call/forwarded.ts'
 import type { CallSession } from '../actors/call/internal-options.ts'
+import type { Target } from '../actors/call/target.ts'
 import type { Selection } from '../actors/messages/query-requests.ts'
 import type { ErrorFrame } from '../actors/messages/remote-error.ts'
 import type { PassEnd } from '../actors/query/change-feed.ts'
@@ -143,7 +144,7 @@ export interface Requests {
   readonly keepId: [undefined, never]
   readonly call: [Called, never]
   /** Asks back when the send is under way, and answers when it is over. */
-  readonly send: [Called, undefined]
+  readonly send: [Called & Pick<Target, 'workVersion'>, undefined]
   readonly history: [{ readonly target: Referent; readonly given: unknown }, never]
   /** `hasOptions`: they are its last argument. */
   readonly method: [

@@ -1,10 +1,11 @@
-// The code of a generated release: its class, and the consumer that keeps a copy of all accounts.
+// The code of a generated release: its accounts, and the consumer that keeps a copy of all accounts.
 
 import { Actor } from '../../node/api/actor.ts'
 import type { Consumer } from '../../node/api/consumers.ts'
 import { index, unique } from '../../node/api/indexes.ts'
 import type { App } from '../app-run.ts'
 import type { Model } from './model.ts'
+import { tillOf } from './payments.ts'
 import {
   argumentAfter,
   canMigrate,
@@ -41,7 +42,7 @@ function convert(steps: readonly Step[], isForward: boolean, state: State, args:
 }
 
 /** `converts` is called whenever a state may be about to be converted. */
-export function appOf(release: Release, model: Model, converts: () => void): App {
+export function appOf(release: Release, model: Model, now: () => number, converts: () => void): App {
   const { steps, tokens, oldest, emailVersion } = release
   const version = steps.length
   const newToken = (): number => {
@@ -110,5 +111,5 @@ export function appOf(release: Release, model: Model, converts: () => void): App
       }
     },
   }
-  return { types: { Account }, consumers: { copy: copy as Consumer } }
+  return { types: { Account, Till: tillOf(release, model, now) }, consumers: { copy: copy as Consumer } }
 }

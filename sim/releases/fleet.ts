@@ -23,9 +23,15 @@ export abstract class Fleet extends AppRun {
   readonly #restarting = new Set<PeerId>()
 
   protected appFor({ id }: SimPeer): App {
-    return appOf(this.#installed.get(id) ?? FIRST, this.model, () => {
-      if (this.faultsLeft > 0 && this.random() < FAULT_CHANCE) this.fault ??= outside(() => this.#strike(id))
-    })
+    return appOf(
+      this.#installed.get(id) ?? FIRST,
+      this.model,
+      () => this.mesh.clock.now,
+      () => {
+        if (this.faultsLeft > 0 && this.random() < FAULT_CHANCE)
+          this.fault ??= outside(() => this.#strike(id))
+      },
+    )
   }
 
   /** Gives it to that many of the peers that have another one. Resolves when they are admitted again. */

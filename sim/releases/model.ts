@@ -52,6 +52,8 @@ export class Model {
   steps: readonly Step[] = []
   /** By the life of an actor and a field: the values that were seen. */
   tokens = new Map<string, readonly unknown[]>()
+  /** The ways of the payments that were ordered, by their IDs. */
+  orders = new Map<number, string>()
   readonly #written = new Map<number, Facts>()
   /** Dropped tokens, once for each rollback to a class that has them, and therefore makes them anew. */
   readonly #revived: string[] = []

@@ -20,6 +20,10 @@ export interface Release {
   /** The version of the unique index. Every second one ignores case. */
   readonly emailVersion: number
   readonly hasLabels: boolean
+  /** It lacks `migrateWork`, so the payments of other versions wait. */
+  readonly forgetsWork: boolean
+  /** Those of the releases that were rolled back, if it declares their work, too. */
+  readonly laterSteps?: readonly Step[]
 }
 
 export const FIRST: Release = {
@@ -30,6 +34,7 @@ export const FIRST: Release = {
   factor: 1,
   emailVersion: 0,
   hasLabels: false,
+  forgetsWork: false,
 }
 
 /** What no release changes about an account. */
@@ -60,10 +65,13 @@ export const argumentAfter = (steps: readonly Step[]): string => `v${'+'.repeat(
 export const droppedBy = (steps: readonly Step[]): readonly string[] =>
   steps.flatMap((step) => (typeof step === 'object' ? step.drops : []))
 
+/** The amount for one euro. */
+export const unitAfter = (steps: readonly Step[]): number => 100 ** countOf(steps, 'scale')
+
 /** Without its tokens. It is computed from the facts, not step by step as a migration does it. */
 export const stateAfter = (steps: readonly Step[], { euros, label, ...rest }: Facts): State => ({
   ...rest,
-  amount: euros * 100 ** countOf(steps, 'scale'),
+  amount: euros * unitAfter(steps),
   [labelField(steps)]: label,
 })
 
@@ -120,7 +128,7 @@ export function following(random: () => number, last: Release, number: number, m
     (release) => ({ ...release, emailVersion: last.emailVersion + 1 }),
     (release) => ({ ...release, hasLabels: !last.hasLabels }),
   ]
-  let next = last
+  let next = { ...last, forgetsWork: random() < 0.3 }
   if (random() < 0.4) next = { ...next, oddBelow: 0 }
   if (mayForget && random() < 0.4) next = { ...next, oldest: last.steps.length }
   for (let left = pick(random, [1, 2, 2, 3]); left > 0; left--) next = pick(random, changes)(next)

@@ -15,6 +15,7 @@ import { isChained } from '../swarm/profile.ts'
 import type { Answer } from './app.ts'
 import { Fleet } from './fleet.ts'
 import type { Holding } from './model.ts'
+import { BANK, TILLS, WAYS, type Way } from './payments.ts'
 import {
   argumentAfter,
   canMigrate,
@@ -39,7 +40,7 @@ const SLEEPERS = ['p', 'Q', 'r', 'S']
 const ODD = 'odd'
 const NAMES = [...BUSY.flat(), ...SLEEPERS, ODD]
 /** Each actor begins with its name as its address, so some of these are taken, or are in every second version of the index. */
-const EMAILS = ['', 'x', 'X', 'x', 'X', 'y', 'Y', 'P', 'q', 'r', ODD]
+const EMAILS = ['', 'x', 'X', 'x', 'X', 'y', 'Y', 'P', 'q', 'r', ODD, 'Odd']
 /** For what may lag behind a fault, and for the copy. */
 const CONVERGE_MS = 40_000
 const END_MS = 240_000
@@ -71,8 +72,6 @@ class ReleasesRun extends Fleet {
   #backup: { readonly of: Release; readonly restore: () => Promise<void> } | undefined
   /** The releases that were downgraded. They have made rows of conversions that they did not store, and some may be left. */
   readonly #previewers = new Set<Release>()
-  /** That of the last check. */
-  #checked = FIRST
   /** No release has come since the last check. */
   #isChecked = true
 
@@ -107,7 +106,12 @@ class ReleasesRun extends Fleet {
     const { random } = this
     await Promise.all(
       NAMES.map((name, n) =>
-        this.#change(name, { euros: n + 1, email: name, label: name, isOdd: name === ODD }),
+        this.#change(name, {
+          euros: n + 1,
+          email: name === ODD ? 'Odd' : name,
+          label: name,
+          isOdd: name === ODD,
+        }),
       ),
     )
     await this.#check()
@@ -118,6 +122,7 @@ class ReleasesRun extends Fleet {
       if (this.#backup && random() < 0.6 && this.model.wrong.length === 0) await this.#restore()
     }
     for (const name of SLEEPERS) await this.#read(name)
+    await this.#settlePayments()
   }
 
   // The operator
@@ -132,6 +137,7 @@ class ReleasesRun extends Fleet {
     const next = this.#releases.at(-1)!
     const rollsBack = random() < 0.35
     model.steps = next.steps
+    await Promise.all(WAYS.filter(() => random() < 0.6).map((way) => this.#order(way)))
     await this.#underLoad(async () => {
       await this.#switchTo(next, rollsBack && random() < 0.4 ? pick(random, [1, 2]) : undefined)
       if (rollsBack) {
@@ -158,10 +164,10 @@ class ReleasesRun extends Fleet {
     this.faultsLeft ||= pick(this.random, [0, 1])
     if (needsCommand) {
       this.#previewers.add(from)
-      const status = await this.ask(({ queries }) =>
-        queries.migrator.finish('Account', { to: to.steps.length }),
-      )
-      this.say(JSON.stringify(status))
+      for (const type of ['Account', 'Till']) {
+        const status = await this.ask(({ queries }) => queries.migrator.finish(type, { to: to.steps.length }))
+        this.say(JSON.stringify(status))
+      }
     }
     await this.#switchTo(to)
   }
@@ -179,11 +185,13 @@ class ReleasesRun extends Fleet {
 
   async #backUp(): Promise<void> {
     const [tokens, stamps] = [new Map(this.model.tokens), new Map(this.#stamps)]
+    const orders = new Map(this.model.orders)
     const restore = await this.backUp()
     this.#backup = {
       of: this.#release,
       restore: async () => {
         this.model.tokens = tokens
+        this.model.orders = orders
         for (const name of NAMES) this.#setStamp(name, stamps.get(name))
         await restore()
       },
@@ -226,6 +234,7 @@ class ReleasesRun extends Fleet {
     const clients = [
       ...BUSY.map((names) => repeat(1200, () => this.#work(pick(random, names)))),
       repeat(1800, () => this.#browse()),
+      repeat(4000, () => this.#order(pick(random, WAYS))),
     ]
     this.faultsLeft = pick(random, [0, 1, 1, 2])
     await work()
@@ -241,6 +250,44 @@ class ReleasesRun extends Fleet {
     else if (chance < 0.3)
       await this.#change(name, { euros: 1 + Math.floor(random() * 9), label: `${chance}` })
     else await this.#change(name, { euros: 3, email: pick(random, EMAILS) })
+  }
+
+  /** A payment that is due during one of the next deployments, or after them. */
+  async #order(way: Way): Promise<void> {
+    const { model, random } = this
+    const order = { id: model.nextNumber(), way, dueAt: this.mesh.clock.now + random() * 8000 }
+    this.count(`payment by ${way}`)
+    await this.call('Till', pick(random, TILLS), 'order', order)
+    model.orders.set(order.id, way)
+  }
+
+  /** After a release that declares the work of all versions, each payment is booked once. */
+  async #settlePayments(): Promise<void> {
+    const { model } = this
+    const { steps } = this.#release
+    if (model.wrong.length > 0) return
+    if (this.#release.forgetsWork || steps.length < model.steps.length)
+      await this.install({
+        ...this.#release,
+        forgetsWork: false,
+        laterSteps: model.steps.slice(steps.length),
+      })
+    await this.#soon(async () => {
+      const letters = await this.ask((runtime) => runtime.deadLetters.list())
+      await this.ask((runtime) =>
+        unless(
+          'BAD_INPUT',
+          runtime.deadLetters.end(
+            'retry',
+            letters.map(({ id }) => id),
+            { force: true },
+          ),
+        ),
+      )
+      const booked = await this.call<number[]>('Till', BANK, 'booked')
+      const wrong = [...model.orders].filter(([id]) => booked.filter((each) => each === id).length !== 1)
+      return wrong.map(([id, way]) => `the payment ${id} by ${way} is not once among [${booked}]`)
+    })
   }
 
   async #read(name: string): Promise<void> {
@@ -268,18 +315,11 @@ class ReleasesRun extends Fleet {
     else if (answer === 'refused' && held) this.#holdings.set(name, held)
     else if (answer !== 'refused') {
       const own = { email: answer.state.email, from, to: mesh.clock.now, claimedUnder: answer.claimedUnder }
-      model.checkUnique(name, own, this.#rivals())
+      model.checkUnique(name, own, this.#holdings)
       this.#holdings.set(name, own)
       this.#setStamp(name, answer.state.stamp)
     }
     return answer !== 'refused'
-  }
-
-  /** Without the quarantined ones while the unique index changes. Like an unfit state, each holds only the key that it had. */
-  #rivals(): readonly (readonly [string, Holding])[] {
-    const isChanging = this.#release.emailVersion !== this.#checked.emailVersion
-    const paused = isChanging ? this.#quarantined() : []
-    return [...this.#holdings].filter(([name]) => !paused.includes(name))
   }
 
   #quarantined(): readonly string[] {
@@ -368,13 +408,15 @@ class ReleasesRun extends Fleet {
     await this.#soon(() => this.#wrongList())
     await this.#soon(() => this.#wrongRows(states))
     await this.#soon(async () => this.#wrongCopy(states))
-    this.#checked = this.#release
     if (!unfit) this.#previewers.clear()
     if (!unfit) this.#oddMakers = new Set([this.#release])
-    for (const [name, { email }] of states)
-      if (name !== ODD || this.#oddMakers) this.#holdings.set(name, { email, from: 0, to: mesh.clock.now })
+    for (const [name, { email }] of states) this.#holdings.set(name, { email, from: 0, to: mesh.clock.now })
     const email = `new ${model.nextNumber()}`
-    if (!(await this.#change(BUSY[0]![0]!, { euros: 2, email })))
+    // [unknown-key-may-be-any]
+    const isKeyKnown = this.#oddMakers
+      ?.values()
+      .every(({ emailVersion }) => emailVersion === this.#release.emailVersion)
+    if (!(await this.#change(BUSY[0]![0]!, { euros: 2, email })) && isKeyKnown)
       model.wrong.push('a free address is refused')
   }
 

@@ -632,6 +632,7 @@ export class Activation {
     // A kept name that is freed has left before, and a provisional actor has never existed.
     if (endedAt === undefined && absence !== 'discarding')
       services.events.stopped?.({ actor: entry.key, epoch: entry.epoch, reason: 'stopped' })
+    if (absence !== 'discarding') services.reports.released(entry)
     await services.reports.ended(entry, log.now!, taskQueue.last > 0)
   }
 

@@ -17,14 +17,16 @@ import { NO_ARGUMENTS } from '../call/target.ts'
 import { type Executor, type ExecutorInit, ExecutorLost, versionOf } from '../execute/executor.ts'
 import { adviceForArguments, UnfitState } from '../execute/migration.ts'
 import { fieldsOf } from '../execute/new-fields.ts'
-import { refusal } from '../messages/frames.ts'
+import { type Answer, type CallFrame, refusal } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { isA } from '../messages/thrown.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
+import { creatingCallFor, needsConversion, UnfitWork } from '../type/stored-work.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { ActivationLog } from './activation-log.ts'
 import type { Converter } from './converter.ts'
 import { afterFailure, clipped, forgiven, STEADY_MS } from './health.ts'
+import { convertFor, heldAnswer } from './held-work.ts'
 import type { Job, Jobs } from './jobs.ts'
 import { LiveActor } from './live-actor.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
@@ -63,6 +65,8 @@ interface Failure {
   readonly isUnfit?: boolean
   /** The call for which a new actor was being made. */
   readonly creator?: Job | undefined
+  /** For a creator that waits for another release. */
+  readonly answer?: Answer
 }
 
 export class Activator {
@@ -100,7 +104,6 @@ export class Activator {
     const { living } = log
     const creator = living ? undefined : jobs.first
     const entry = living ? log.entry : log.nextEntry()
-    const init = (living ? living.init : creator?.frame.init && kept(creator.frame.init)) ?? NO_ARGUMENTS
     let what: Failure['what'] = 'its constructor'
     let endPoisonCheck: EndPoisonCheck | undefined
     let live: LiveActor | undefined
@@ -111,6 +114,8 @@ export class Activator {
       if (services.mesh.registry!.shards.types.get(this.#init.info.name)?.downgradeTo !== undefined)
         await this.#awaitOwnClass(entry, signal)
       endPoisonCheck = await this.#clearance(entry, () => signal.throwIfAborted())
+      if (creator) creator.frame = this.#converted(entry, creator.frame)
+      const init = (living ? living.init : creator?.frame.init && kept(creator.frame.init)) ?? NO_ARGUMENTS
       // Hundreds of actors may have waited for the same block, and their code must not all run at once.
       live = await services.turns.take(() => this.#make(entry, init, signal))
       signal.addEventListener('abort', () => live?.end())
@@ -125,6 +130,10 @@ export class Activator {
       signal.throwIfAborted()
       // A downgrade has overtaken this attempt, which has stored nothing. The next one waits for its end.
       if (isA(error, TakenBack) && what === 'its constructor') return this.start(signal)
+      if (creator && what === 'its constructor' && isA(error, UnfitWork)) {
+        this.#failure = { what, cause: error.message, creator, answer: heldAnswer(creator.frame, error) }
+        return 'failed'
+      }
       const failure = failureOf(what, error)
       const advice =
         living && failure.what === 'its constructor' && !failure.isUnfit ? adviceForArguments(living) : ''
@@ -134,6 +143,15 @@ export class Activator {
     } finally {
       endPoisonCheck?.()
     }
+  }
+
+  /** A send brings the arguments for the constructor of the version that has stored it. Throws UnfitWork. */
+  #converted(entry: ActorEntry, frame: CallFrame): CallFrame {
+    const { info, services } = this.#init
+    if (!needsConversion(info, frame.version)) return frame
+    return convertFor(services, entry, { method: START.method }, () =>
+      creatingCallFor(info, frame, services.makeRef),
+    )
   }
 
   take(): LiveActor {
@@ -146,7 +164,7 @@ export class Activator {
   async pause(signal: AbortSignal): Promise<undefined> {
     const { info, services, log, jobs } = this.#init
     const { entry, living } = log
-    const { what, cause, isUnfit, creator } = this.#failure!
+    const { what, cause, isUnfit, creator, answer } = this.#failure!
     this.#failure = undefined
     if (services.clock.now() - this.#servedAt >= STEADY_MS) this.#streak = undefined
     this.#servedAt = Number.POSITIVE_INFINITY
@@ -159,7 +177,7 @@ export class Activator {
     if (creator && (what === 'its constructor' || isUsedUp || hasDeletedItself)) {
       this.#streak = undefined
       await log.confirmed()
-      if (!signal.aborted) jobs.answer(creator, refusal(notCreated(entry.key, cause)))
+      if (!signal.aborted) jobs.answer(creator, answer ?? refusal(notCreated(entry.key, cause)))
       return
     }
     jobs.report(`${cause} (on ${services.mesh.self})`)

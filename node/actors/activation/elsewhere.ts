@@ -2,7 +2,7 @@
 // caller tries again. If each of two peers has a method that the other lacks, the callers of both take turns.
 // Indexes and feeds that need the newer class move shards in the same way.
 
-import { hasMethod } from '../../../mesh/capabilities.ts'
+import { hasMethod, versionAt } from '../../../mesh/capabilities.ts'
 import type { ActorKey, PeerId } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import type { HostCandidate } from '../../../mesh/placement/fit.ts'
@@ -40,6 +40,14 @@ export class Elsewhere {
     const to = this.move({ key, epoch }, (host) => hasMethod(host, info.name, method))
     if (to === undefined) return undefined
     return `${info.name} has no method ${method} on this peer: the actor moves to ${knownNames(this.#mesh)(to)}, whose class has it`
+  }
+
+  /** The same for a send of a newer release, whose arguments the class here cannot read [undeclared-work-waits]. */
+  moveForVersion(shard: Pick<ActorEntry, 'key' | 'epoch'>, info: TypeInfo, version = 0): string | undefined {
+    if (version <= info.version || info.type.migrateWork?.[version] !== undefined) return undefined
+    if (this.#mesh.registry!.shards.types.get(info.name)?.downgradeTo !== undefined) return undefined
+    const to = this.move(shard, (host) => versionAt(host, info.name) >= version)
+    return to && `the actor moves to ${knownNames(this.#mesh)(to)}, whose class has version ${version}`
   }
 
   /** Asks for a move of the name's shard to a host that passes the test. Returns that host; undefined if there is none. */

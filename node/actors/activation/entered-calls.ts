@@ -86,7 +86,7 @@ export class EnteredCalls {
 
   /** Call this before the method can take task numbers, which must not be below the low-water mark of its calls. */
   scopeOf(job: Job, goesOn: () => boolean, isGivenUp: () => boolean): Partial<CallScopeInit> {
-    const { log, services } = this.#init
+    const { log, info, services } = this.#init
     const { frame } = job
     const { method, args, key } = frame
     const entry = this.entryOf(frame)
@@ -108,7 +108,10 @@ export class EnteredCalls {
       job.deadline = Math.max(job.deadline, deadline)
       const id = entry?.id ?? entryIdOf(frame)
       const until = this.#until(key)
-      const changes = [['entered', id, n, key, method, args, until, seed(), by, ofStep] as const, ...takeover]
+      const changes = [
+        ['entered', id, n, key, method, args, until, seed(), by, ofStep, info.workVersion] as const,
+        ...takeover,
+      ]
       await this.#taskQueue.record(changes, () => log.commitTaskQueue(changes)) // the commit also proves ownership
     }
     return {
@@ -172,7 +175,7 @@ export class EnteredCalls {
 
   /** The retry of a paused call resumes it, by its key or its number. That of any other is a new call. */
   #letter(
-    { id, n, key, by, seed, method, args }: CallEntry,
+    { id, n, key, by, seed, method, args, version }: CallEntry,
     error: ErrorFrame,
     isPaused: boolean,
   ): TaskQueueChange {
@@ -189,6 +192,7 @@ export class EnteredCalls {
       incarnation: entry.incarnation,
       method,
       args,
+      version,
       init: new Uint8Array(),
       attempts: 1,
       ...causeOf(fromFrame(error, services.makeRef)),

@@ -54,10 +54,12 @@ import { changesAlarms, changesWorkflows } from '../task-queue/task-queue-runner
 import type { TransactionCalls } from '../transaction/calls.ts'
 import { aborted } from '../transaction/limits.ts'
 import { CREATE, isForRuntime, RESOLVE_WORKFLOW, RESTORE, TERMINATE } from '../type/reserved.ts'
+import { argumentsFor, needsConversion } from '../type/stored-work.ts'
 import { type AnsweredCalls, payloadOf, rememberedBytes } from './answered-calls.ts'
 import { isFromTaskQueue, isSend, kindOf } from './callers.ts'
 import type { Ending, EnteredCalls } from './entered-calls.ts'
 import { diskFullAnswer, growthBy, mayGrow, permitFor, RECORD_BYTES, shrinks } from './full-disk.ts'
+import { convertFor, heldAnswer } from './held-work.ts'
 import { type Hook, type HookChange, type HookControl, type HookParts, runHook } from './hooks.ts'
 import { checkChange } from './index-checks.ts'
 import type { Job } from './jobs.ts'
@@ -296,6 +298,10 @@ export class Execution {
 
   #begin(job: Job): Later {
     const { info, log, jobs, transact } = this.#init
+    // The repeat of a half-done call may come from the release that has begun it.
+    const begun = job.frame.key && log.taskQueue.callCount > 0 && this.#init.entered().entryOf(job.frame)
+    if (begun && !begun.isInterrupted) job.frame = { ...job.frame, args: begun.args, version: begun.version }
+    if (needsConversion(info, job.frame.version) && !this.#convert(job)) return undefined
     const { frame, alarm } = job
     if (frame.transaction) return transact(job)
     if (frame.retryOf) checkOrder(frame.retryOf, log.calls, this.#init.services.isGone)
@@ -309,6 +315,20 @@ export class Execution {
     if (isWanted(log.taskQueue, alarm)) return this.#write(job)
     jobs.answer(job, { kind: 'retry', why: 'the alarm was cancelled' }) // [cancelled-alarm-never-runs]
     return undefined
+  }
+
+  /** Gives stored work the arguments for this class. False if the work has to wait for another release. */
+  #convert(job: Job): boolean {
+    const { info, entry, services, gate, log } = this.#init
+    const { frame } = job
+    try {
+      const args = convertFor(services, entry, frame, () => argumentsFor(info, frame, services.makeRef))
+      job.frame = { ...frame, args, version: undefined }
+      return true
+    } catch (error) {
+      this.#answer(job, heldAnswer(frame, error), once(gate.confirmed(log.sequence)))
+      return false
+    }
   }
 
   #create(job: Job): Later {
@@ -529,7 +549,7 @@ export class Execution {
     job.waits = waits
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
     const stored = joined?.stored ?? log.taskQueue
-    const lists = kind === 'read' ? listsOf(stored, services.makeRef) : undefined
+    const lists = kind === 'read' ? listsOf(stored, info, services.makeRef) : undefined
     const scope: CallScopeInit = {
       calls,
       seed: calls?.init.seed,

@@ -53,6 +53,7 @@ import { isFromTaskQueue, isSend } from './callers.ts'
 import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from './drain.ts'
 import { EnteredCalls } from './entered-calls.ts'
 import { Execution, type Later } from './execution.ts'
+import { convertFor } from './held-work.ts'
 import type { Hook, HookControl } from './hooks.ts'
 import { checkChange } from './index-checks.ts'
 import { type Job, type Jobs, MOVING, TOO_LATE } from './jobs.ts'
@@ -180,6 +181,7 @@ export class LiveActor {
         },
         check: (change) => checkChange(this.#init, { ...change, by: 'workflow', isPatient: true }),
         movesFor: (method) => services.elsewhere.moveFor(entry, info, method) !== undefined,
+        converting: (work, convert) => convertFor(services, entry, work, convert),
         beginPoisonCheck: workflowPoisonChecks(this.#init),
       },
       resumed,

@@ -160,6 +160,8 @@ export class ShardReports {
     const exists = log !== undefined && !isTombstone(log)
     // Otherwise each start that fails would look like a repair, and begin another pass over all states.
     if (exists && this.isUnfit(actor)) return undefined
+    // A held send that would create the actor comes again at each change of the shard, and would bring the notice back.
+    if (text === '' && (!exists || log.absence) && this.#isHeld(actor)) return undefined
     return this.#notice(actor, status, text)
   }
 
@@ -171,6 +173,23 @@ export class ShardReports {
     const isNew = this.#reasons.get(actor.key) !== why
     this.#reasons.set(actor.key, why)
     return isNew
+  }
+
+  /** Lets every peer show why stored work of the actor waits. False if it has such a notice, or its shard has many notices. */
+  held(actor: Place, why: string): boolean {
+    if (this.#noticeOf(actor)?.text || (this.#shardOf(actor)?.notices?.length ?? 0) >= MAX_NOTICES)
+      return false
+    void this.#notice(actor, 'held', clipped(why))
+    return true
+  }
+
+  /** For an actor that was deleted with its work. */
+  released(actor: Place): void {
+    if (this.#isHeld(actor)) void this.#notice(actor, 'held', '')
+  }
+
+  #isHeld(actor: Place): boolean {
+    return this.#noticeOf(actor)?.status === 'held'
   }
 
   isUnfit(actor: Place): boolean {

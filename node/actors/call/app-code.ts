@@ -13,6 +13,7 @@
 //     constructor, hooks, `loadState`                      the actor's start                  activation/activator.ts
 //     `migrate`, `downgrade`, `schema`                     the actor's start                  activation/converter.ts
 //     those, or an index function, on a stored state       the actor's start                  execute/shapes.ts
+//     `migrateWork`                                        the work that it converts          activation/suspects.ts
 //     `getState`, index functions and abort listeners      the call or the start that it serves
 //     all of these in a restore or an import               that call                          activation/admin-calls.ts
 //     `handle` and `reset` of a consumer                   the consumer and its batch         consumer/leases.ts

@@ -4,6 +4,7 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
+import type { StoredCall } from '../type/stored-work.ts'
 import type { CallNumbers } from './call-numbers.ts'
 import type { Exchange } from './exchange.ts'
 import type { UnusedShards } from './locate.ts'
@@ -22,11 +23,9 @@ export interface CallServices {
   readonly closed: () => boolean
   /** Throws if the node is closed. */
   readonly checkOpen: () => void
-  /** A send of the app has failed. `args` are encoded, and `first` names the attempt. */
+  /** A send of the app has failed. `args` are encoded, and `seed` names the attempt. */
   readonly sendFailed: (
-    target: Target,
-    method: string,
-    args: Uint8Array,
+    send: StoredCall & { readonly target: Target },
     error: unknown,
     seed: Seed | undefined,
     wasInterrupted: boolean,

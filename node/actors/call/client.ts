@@ -6,8 +6,9 @@ import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import { hasMethod } from '../../../mesh/capabilities.ts'
+import { hasMethod, versionAt } from '../../../mesh/capabilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
+import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import {
@@ -27,6 +28,7 @@ import { typeOfError } from '../messages/error-type.ts'
 import type { ErrorAnswer } from '../messages/frames.ts'
 import type { Query } from '../messages/watch-frames.ts'
 import { CONSUMERS_TYPE, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
+import { hasArguments } from '../type/stored-work.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
 import { Bypass } from './bypass.ts'
 import { about, cancelled, tooDeep, tooManyCalls, tooManyNestedCalls } from './call-errors.ts'
@@ -303,7 +305,8 @@ export class Client {
       return scope.sending((taskQueue) => {
         checkSendOptions(options, `${target.key}.${method}`)
         this.#checkMethod(target, method, 'call')
-        taskQueue.send(target, method, this.#encode(target, method, args))
+        const encoded = this.#encode(target, method, args)
+        taskQueue.send(target, method, encoded, this.#versionOfSend(target, encoded))
         ended()
       })
     Bypass.note(target.key)
@@ -321,19 +324,34 @@ export class Client {
       throw about(target.key, error)
     }
     if (this.#isFull(prepared)) throw about(target.key, await this.#refuse())
-    const call = { trace: tracing.tracer?.later(), ...prepared, dropsResult: true as const }
+    const version = this.#versionOfSend(target, prepared.args)
+    const call = { trace: tracing.tracer?.later(), ...prepared, version, dropsResult: true as const }
     this.#start(undefined, call, ended, (error, sent) => {
       if (call.forwarded && this.#services.closed() && goesToNextHolder(call.retries, error)) return
       this.#services.sendFailed(
-        target,
-        method,
-        call.args,
+        call,
         about(target.key, error),
         sent?.seed,
         sent?.failure?.isInterrupted === true,
       )
       ended()
     })
+  }
+
+  /**
+   * [work-knows-its-version]. A sender without the class means what a call would mean now: to the owner of the shard,
+   * or else to the oldest class in the mesh.
+   */
+  #versionOfSend({ key, type, info, init, workVersion }: Target, args: Uint8Array): number | undefined {
+    if (!hasArguments(args) && !hasArguments(init)) return undefined
+    const declared = workVersion ?? info?.workVersion
+    const { registry } = this.#services.mesh
+    if (declared !== undefined || registry === undefined) return declared
+    const shard = registry.shards.of(key)
+    const hosts = liveHostsOf(registry, type)
+    const owners = hosts.filter(({ boot }) => boot === shard?.owner)
+    const versions = (owners.length > 0 ? owners : hosts).map((host) => versionAt(host, type))
+    return versions.length > 0 ? Math.min(...versions) : shard && (shard.version ?? 0)
   }
 
   /** Calls of the runtime are exempt: they store dead letters, and free the slots of step limits. */

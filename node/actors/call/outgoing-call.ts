@@ -113,6 +113,7 @@ export interface OutgoingCallInit extends Outgoing {
   readonly trace?: TraceHeaders | undefined
   /** As in {@link CallFrame}. */
   readonly failures?: number | undefined
+  readonly version?: number | undefined
   readonly owner?: string
   readonly mustExist?: true | undefined
   readonly dropsResult?: true
@@ -496,6 +497,7 @@ export class OutgoingCall implements Waiting, Listener {
       seed: this.#seed,
       leftMs: Math.max(0, this.#deadline - now),
       ...(incarnation ? { incarnation } : {}),
+      ...(this.#init.version !== undefined && { version: this.#init.version }),
       ...(system && { system }),
       ...(durability && { durability }),
       ...(key && { key }),

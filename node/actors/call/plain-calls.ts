@@ -84,6 +84,7 @@ const failedSend = only({
   method: short,
   args: bytes,
   init: bytes,
+  version: optional(count),
   // An app makes one attempt. A huge count would grow into one that no record can hold.
   attempts: where((value) => value === 1, '1'),
   cause: short,

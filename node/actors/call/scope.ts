@@ -83,7 +83,7 @@ export interface CallState {
 export interface TaskQueueView extends AlarmsView {
   readonly info: TypeInfo
   /** Throws TaskQueueFullError. */
-  send(target: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array): void
+  send(target: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array, version?: number): void
 }
 
 /** The workflows and alarms that belong to the state which a read sees. */

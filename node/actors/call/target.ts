@@ -16,6 +16,8 @@ export interface Target {
   readonly name: string
   readonly info: TypeInfo | undefined
   readonly init: Uint8Array
+  /** For a send of an attached process, whose class may be another than `info` [work-knows-its-version]. */
+  readonly workVersion?: number | undefined
   /**
    * The reference came from `node.actor`, so many methods may share it, as in a batcher. Its calls inherit neither the
    * signal nor the deadline of the method that happens to make them, and it cannot undo them [node-is-never-undone].

@@ -22,6 +22,7 @@ const KINDS = [
   'keys',
   'work',
   'arguments',
+  'rollback',
 ] as const
 
 export interface Problem {
@@ -163,7 +164,7 @@ export class Findings {
       (a, b) => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || compareIds(a.subject, b.subject),
     )
     const { findings = [], warnings = [] } = Object.groupBy(all, ({ kind }) =>
-      kind === 'arguments' ? 'warnings' : 'findings',
+      kind === 'rollback' ? 'warnings' : 'findings',
     )
     const isComplete = !findings.some(({ kind }) => kind === 'crash')
     const indexes = Array.from(this.#indexes, ([index, tally]) => {

@@ -1,10 +1,11 @@
 // Tries a release on stored actors, apart from any mesh. It runs what a start runs before `onActivate`: `migrate`, the
-// constructor and `loadState`, and also the schema and the index functions. It never runs a hook or a method.
+// constructor and `loadState`, and also the schema, the index functions and `migrateWork`. It never runs a hook or a method.
 
-import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Replayed } from '../../../checkpoint/records/replay.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
+import type { StepEntry, WorkflowStart } from '../../../checkpoint/records/workflows.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { hasEnded, shardsOfType } from '../../../mesh/registry/migrations.ts'
@@ -30,6 +31,7 @@ import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 import type { App } from '../type/actors-module.ts'
 import { ActorTypes } from '../type/known-types.ts'
 import { isReserved } from '../type/reserved.ts'
+import { argumentsFor, creatingCallFor, type StoredCall, workflowFor } from '../type/stored-work.ts'
 import { capabilityOf, type TypeInfo } from '../type/type-info.ts'
 import { type Problem, type Trial, unendedMigration } from './findings.ts'
 import { digestOf, digestsOf, type Outline, outlineOf } from './rows.ts'
@@ -39,13 +41,12 @@ interface Work {
   readonly what: string
   readonly target: ActorKey
   readonly method: string
-  readonly args: Uint8Array
+  /** Throws UnfitWork if the class cannot convert its arguments or results. */
+  readonly convert: (info: TypeInfo, makeRef: MakeRef) => unknown
   readonly isOwn: boolean
   /** The name of the consumer that it needs instead of a method. */
   readonly consumer?: string | undefined
 }
-
-const EMPTY_LIST_BYTES = encode([]).length
 
 /** A constructor cannot await a call, so one that never ends does not disturb it. */
 const never = (): Promise<never> => new Promise(() => {})
@@ -66,8 +67,6 @@ export class Release {
   readonly #types: ActorTypes
   readonly #isChecked: (type: string) => boolean
   readonly #reachable: Reachable
-  /** The types to which this release gives a higher version. */
-  readonly #raised = new Set<string>()
   #services: OpenServices | undefined
   #wantsServices = false
 
@@ -116,7 +115,7 @@ export class Release {
       if (conflict !== undefined) problems.push({ kind: 'layout', subject: info.name, why: conflict })
       const migration = registry.shards.types.get(info.name)?.migration
       const version = migration?.version ?? info.version
-      if (version < info.version) this.#raised.add(info.name)
+      problems.push(...rollbackProblems(info, registry))
       if (version < info.version && !hasEnded(migration) && livingIn(shardsOfType(registry, info.name)) > 0)
         problems.push(unendedMigration(info.name, version))
     }
@@ -188,7 +187,7 @@ export class Release {
     }
   }
 
-  #problemWith({ what, target, method, args, isOwn, consumer }: Work): Problem | undefined {
+  #problemWith({ what, target, method, convert, isOwn, consumer }: Work): Problem | undefined {
     const type = typeOfActor(target)
     if (!this.#isChecked(type) || method.startsWith('#')) return undefined // the runtime's own
     if (consumer !== undefined)
@@ -196,11 +195,16 @@ export class Release {
         ? undefined
         : { kind: 'work', subject: method, why: `${what} needs it, but the release has no such consumer` }
     const info = this.#types.find(type)
-    if ((isOwn ? info?.allMethods : info?.methods)?.has(method)) {
-      // Who changes the shape of a state often changes that of the arguments too. Types are gone at run time, so it may be fine.
-      const mayDiffer = this.#raised.has(type) && args.length > EMPTY_LIST_BYTES
-      return mayDiffer ? { kind: 'arguments', subject: `${type}.${method}`, why: what } : undefined
-    }
+    if (info && (isOwn ? info.allMethods : info.methods).has(method))
+      try {
+        return void convert(info, this.makeRef)
+      } catch (error) {
+        return {
+          kind: 'arguments',
+          subject: `${type}.${method}`,
+          why: `${what} would wait: ${reasonOf(error)}`,
+        }
+      }
     const lack = info === undefined ? `no class ${type}` : 'no such method'
     return {
       kind: 'work',
@@ -210,26 +214,60 @@ export class Release {
   }
 }
 
+/** For a release that raises the version of a class in use. */
+function rollbackProblems(
+  { name, type, version, workVersion }: TypeInfo,
+  registry: RegistryState,
+): Problem[] {
+  const versions = shardsOfType(registry, name).map((shard) => shard.version ?? 0)
+  const running = versions.reduce((a, b) => Math.max(a, b), 0)
+  if (versions.length === 0 || running >= version) return []
+  const problems: Problem[] = []
+  if (type.downgrade === undefined)
+    problems.push({
+      kind: 'rollback',
+      subject: name,
+      why: `version ${running} cannot read the states of version ${version}, and the class has no static downgrade(state, toVersion). Without one, only a restore leads back`,
+    })
+  if (workVersion > running)
+    problems.push({
+      kind: 'rollback',
+      subject: `${name}.migrateWork`,
+      why: `the alarms, sends and workflows that this release stores would wait under version ${running}, until that has static migrateWork = { ${workVersion}: … }`,
+    })
+  return problems
+}
+
+/** A send may be the call that creates its target. */
+const ofCall = (call: StoredCall): Pick<Work, 'method' | 'convert'> => ({
+  method: call.method,
+  convert: (info, makeRef) => argumentsFor(info, creatingCallFor(info, call, makeRef), makeRef),
+})
+
+const ofWorkflow = (head: WorkflowStart, steps: Iterable<StepEntry>): Pick<Work, 'method' | 'convert'> => ({
+  method: head.method,
+  convert: (info, makeRef) => workflowFor(info, head, steps, makeRef),
+})
+
 function* workOf(actor: ActorKey, { taskQueue, state, absence }: Replayed): Iterable<Work> {
-  for (const { target, method, args, origin } of taskQueue.sends())
-    yield { what: `a waiting send to ${target}`, target, method, args, isOwn: origin?.alarm !== undefined }
+  for (const send of taskQueue.sends()) {
+    const { target, origin } = send
+    yield { what: `a waiting send to ${target}`, target, ...ofCall(send), isOwn: origin?.alarm !== undefined }
+  }
   if (absence !== undefined) return // It only delivers its last sends.
-  const own = (what: string, { method, args }: Pick<Work, 'method' | 'args'>): Work => ({
-    what,
-    target: actor,
-    method,
-    args,
-    isOwn: true,
-  })
-  for (const alarm of taskQueue.alarms()) yield own(`the alarm "${alarm.id}"`, alarm)
-  for (const call of taskQueue.calls()) yield own('an unfinished call', call)
-  for (const head of taskQueue.workflows.heads)
-    for (const workflow of head.next ? [head, head.next] : [head])
-      yield own(`the workflow "${workflow.id}"`, workflow)
+  const own = { target: actor, isOwn: true }
+  for (const alarm of taskQueue.alarms()) yield { what: `the alarm "${alarm.id}"`, ...own, ...ofCall(alarm) }
+  for (const call of taskQueue.calls()) yield { what: 'an unfinished call', ...own, ...ofCall(call) }
+  for (const { head, steps } of taskQueue.workflows.all()) {
+    const what = `the workflow "${head.id}"`
+    yield { what, ...own, ...ofWorkflow(head, steps.values()) }
+    if (head.next) yield { what, ...own, ...ofWorkflow(head.next, []) }
+  }
   if (actor !== DEAD_LETTERS) return
-  for (const { id, target, method, args, origin, consumer } of lettersIn(state)) {
+  for (const letter of lettersIn(state)) {
+    const { id, target, origin, consumer } = letter
     const isOwn = (origin.alarm ?? origin.workflow) !== undefined
-    yield { what: `dead letter ${id}, for ${target},`, target, method, args, isOwn, consumer }
+    yield { what: `dead letter ${id}, for ${target},`, target, ...ofCall(letter), isOwn, consumer }
   }
 }
 

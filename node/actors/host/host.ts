@@ -623,7 +623,9 @@ export class Host {
     if (standing === 'over') return callerGone(frame, this.#seen.has(id) ? 'unknown' : 'no')
     if (asOf < registry.endedSenders.dropped && !isBoot(id.caller))
       return { kind: 'retry', why: 'its caller may have been deleted meanwhile' } // [ended-sender-stays-refused]
-    const why = elsewhere.moveFor(shard, types.find(typeOfActor(key))!, frame.method)
+    const info = types.find(typeOfActor(key))!
+    const why =
+      elsewhere.moveFor(shard, info, frame.method) ?? elsewhere.moveForVersion(shard, info, frame.version)
     return why === undefined ? this.#residents.activationOf({ key, shard }) : { kind: 'retry', why }
   }
 

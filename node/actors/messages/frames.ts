@@ -53,6 +53,8 @@ export interface CallFrame {
   readonly dropsResult?: true | undefined
   readonly method: string
   readonly args: Uint8Array
+  /** For a send or an alarm with arguments: the version of the class for which `args` and `init` are meant [work-knows-its-version]. */
+  readonly version?: number | undefined
   /** The method is a system call (system-calls.ts), which no app can name. */
   readonly system?: true | undefined
   /** How durable the call's change, or the state that it saw, must be before the answer, if that is more than the type asks for. */
@@ -204,6 +206,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     epoch: count,
     method: name,
     args: bytes,
+    version: optional(count),
     system: yes,
     durability: optional(oneOf('synced')),
     key: optional(callKey),

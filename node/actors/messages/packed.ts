@@ -35,6 +35,7 @@ export function pack(body: unknown): Uint8Array | undefined {
       frame.asOf ?? 0,
       seed.at,
       frame.dropsResult ? 1 : 0,
+      frame.version === undefined ? 0 : frame.version + 1,
     ]
     if (key !== undefined) {
       if ((lost ?? after) !== undefined) return undefined
@@ -106,6 +107,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const asOf = reader.count()
   const seed = { id: seedId, at: reader.count() }
   const dropsResult = reader.count() === 1
+  const version = reader.count() - 1
   const lost = bytes[0] === CALL_AGAIN ? reader.count() : undefined
   const after = bytes[0] === CALL_AFTER ? reader.count() : undefined
   const key = hashes && {
@@ -131,6 +133,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
     seed,
     ...(asOf > 0 && { asOf }),
     ...(dropsResult && { dropsResult }),
+    ...(version >= 0 && { version }),
   }
   if (key !== undefined) return { ...call, key }
   if (after !== undefined) return { ...call, after }

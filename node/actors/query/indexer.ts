@@ -9,7 +9,13 @@ import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
 import { type ActorKey, actorKey, nameOfActor } from '../../../mesh/ids.ts'
 import { CursorExpiredError } from '../../api/errors.ts'
 import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
-import { type KeptRows, NAMES_PER_BATCH, QUERY, type Selection, type Wanted } from '../messages/query-requests.ts'
+import {
+  type KeptRows,
+  NAMES_PER_BATCH,
+  QUERY,
+  type Selection,
+  type Wanted,
+} from '../messages/query-requests.ts'
 import type { IndexInfo } from '../type/indexes.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Arbiter } from './arbiter.ts'

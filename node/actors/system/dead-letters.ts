@@ -38,9 +38,10 @@ import { checkHost, isHost } from '../../driver/rights.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { reportSend } from '../../ports/runtime-events.ts'
 import { Debounce, NO_LIMIT_MS, sleep, within } from '../../ports/timing.ts'
+import type { CallServices } from '../call/call-services.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/client.ts'
 import { currentScope } from '../call/scope.ts'
-import { argumentsIn, makeTarget, NO_ARGUMENTS, type Target } from '../call/target.ts'
+import { argumentsIn, makeTarget, NO_ARGUMENTS } from '../call/target.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import {
   causeOf,
@@ -339,13 +340,13 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   }
 
   #send(
-    { origin, seed, target, incarnation, method, args, init }: FailedWork,
+    { origin, seed, target, incarnation, method, args, init, version }: FailedWork,
     later = {},
     how = 'retry',
   ): void {
     const call = origin.workflow
       ? { method: RESOLVE_WORKFLOW, args: encode([how, ...origin.workflow]) }
-      : { method, args }
+      : { method, args, version }
     ownTasks().add({
       origin: snapshot(origin),
       seed: seed && { ...seed },
@@ -529,14 +530,13 @@ export class DeadLetters {
 
   /** A send of the app has failed. The mesh keeps it, or the log says that it is lost. */
   keepSend(
-    { key, type, name, info, init }: Target,
-    method: string,
-    args: Uint8Array,
+    { target, method, args, version }: Parameters<CallServices['sendFailed']>[0],
     error: unknown,
     seed: Seed | undefined,
     wasInterrupted: boolean,
   ): void {
     const { logger, events, closed } = this.#init
+    const { key, type, name, info, init } = target
     const hadNoEffect = error instanceof ActorError || (error instanceof MeshError && error.executed === 'no')
     // Its ID has ended with it, so a retry could not make the same calls [new-calls-only-after-throw].
     const pauseMs =
@@ -554,6 +554,7 @@ export class DeadLetters {
       method,
       args,
       init,
+      version,
       attempts: 1,
       ...causeOf(error),
     }

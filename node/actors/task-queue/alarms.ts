@@ -30,6 +30,7 @@ import { postponedFor } from '../call/outage.ts'
 import { type Answer, attemptOf } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
+import { UNFIT_WORK } from '../type/stored-work.ts'
 import { causeOf, isQuarantined, nextAttemptAt, retryInMs } from './failed-work.ts'
 import { MAX_SENDS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
@@ -69,6 +70,14 @@ export class Alarms {
   /** An alarm is running, or about to run. */
   get isRinging(): boolean {
     return this.#ringing
+  }
+
+  /** [undeclared-work-waits] */
+  get hasHeld(): boolean {
+    return (
+      this.#postponed !== undefined &&
+      this.#init.log.taskQueue.alarmList.some((alarm) => this.#timeOf(alarm) === Infinity)
+    )
   }
 
   /** When {@link ring} has something to do. Undefined if never, or while it looks for the next alarm by itself. */
@@ -137,7 +146,7 @@ export class Alarms {
     await (isBegun(due) ? confirm() : commit([['begun', alarm.id, alarm.n]])) // [alarm-start-is-recorded]
     const answer = await run(alarm, isBegun(due))
     if (answer.kind === 'error' && answer.isPostponed) {
-      this.#postpone(alarm)
+      this.#postpone(alarm, answer.error.code === UNFIT_WORK)
       return true
     }
     this.#postponed?.delete(alarm.n)
@@ -152,12 +161,12 @@ export class Alarms {
     return true
   }
 
-  /** The run keeps its number, and uses up no attempt [suspicion-only-delays]. */
-  #postpone({ n }: AlarmEntry): void {
+  /** The run keeps its number, and uses up no attempt [suspicion-only-delays]. `isHeld`: until another release comes. */
+  #postpone({ n }: AlarmEntry, isHeld: boolean): void {
     const wall = this.#init.services.clock.wall()
     this.#postponed ??= new Map()
     const since = this.#postponed.get(n)?.since ?? wall
-    this.#postponed.set(n, { since, until: wall + postponedFor(wall - since) })
+    this.#postponed.set(n, { since, until: isHeld ? Infinity : wall + postponedFor(wall - since) })
   }
 
   /** [alarm-retry-is-new-call] */
@@ -179,10 +188,10 @@ export class Alarms {
 
   /** A repeating alarm adds no dead letter to a full outbox, which would otherwise grow without bound. */
   #deadLetter(alarm: AlarmEntry, error: unknown, isInterrupted: boolean): readonly TaskQueueChange[] {
-    const { id, n, every, method, args, failures } = alarm
+    const { id, n, every, method, args, version, failures } = alarm
     const { services, actor, incarnation, log } = this.#init
     if (every !== 0 && log.taskQueue.sendCount >= MAX_SENDS) return []
-    const call = { target: actor, incarnation, method, args, init: new Uint8Array() }
+    const call = { target: actor, incarnation, method, args, version, init: new Uint8Array() }
     const own = seedOfAlarm(actor, alarm)
     const resumes = attemptOf({
       id: { caller: actorCaller(actor, incarnation), n, path: '' },
@@ -222,13 +231,7 @@ export function afterRun(alarm: AlarmEntry, wall: number): TaskQueueChange {
   return next === undefined ? ['gone', id] : setTo(alarm, next)
 }
 
-export const setTo = ({ id, every, method, args, seedId }: AlarmEntry, at: number): TaskQueueChange => [
-  'set',
-  id,
-  at,
-  every,
-  method,
-  args,
-  0,
-  ...ending({ seedId }),
-]
+export const setTo = (
+  { id, every, method, args, seedId, version }: AlarmEntry,
+  at: number,
+): TaskQueueChange => ['set', id, at, every, method, args, 0, ...ending({ seedId, version })]

@@ -32,6 +32,8 @@ export interface FailedWork {
   /** Encoded, like `init`, the arguments for the target's first start. */
   readonly args: Uint8Array
   readonly init: Uint8Array
+  /** That of the target's class for which both are meant [work-knows-its-version]. */
+  readonly version?: number | undefined
   readonly attempts: number
   /** Of the last error. */
   readonly cause: string

@@ -115,12 +115,13 @@ export class Finisher {
     services.warn(actor, `an interrupted call of ${method} failed, and ${next}`, plainError(answer.error))
   }
 
-  #frameOf({ n, key, method, args, seed, ofStep }: CallEntry): CallFrame {
+  #frameOf({ n, key, method, args, version, seed, ofStep }: CallEntry): CallFrame {
     return {
       ...ownCall(this.#init.entry, n, FROM_TASK_QUEUE),
       lowWaterMarks: { own: 0, all: 0 },
       method,
       args,
+      version,
       key,
       seed,
       ofStep,
@@ -137,5 +138,5 @@ export class Finisher {
 
 const isTemporary = (answer: Answer): boolean =>
   answer.kind === 'error'
-    ? answer.isInterrupted === true || answer.error.code === 'QUARANTINED'
+    ? answer.isInterrupted === true || answer.isPostponed === true || answer.error.code === 'QUARANTINED'
     : answer.kind !== 'result'

@@ -246,7 +246,7 @@ export class Outbox {
 
   readonly #attempt: Deliver = (entry, { after, isSuspect, onLost, isAbandoned }) => {
     const { services, caller, open, deliveredUpTo } = this.#init
-    const { n, target, incarnation, method, args, init, trace, failures, origin, seed } = entry
+    const { n, target, incarnation, method, args, init, version, trace, failures, origin, seed } = entry
     const own = (): number => (target === DEAD_LETTERS ? open.lowest() : open.lowestTo(target)) // [failed-send-is-dead-letter]
     const lowWaterMarks = (): CallLowWaterMarks => ({ own: own(), all: open.lowest() }) // [send-open-until-removed]
     // A sleeping sender does not see whether its send ends the target's host.
@@ -256,6 +256,7 @@ export class Outbox {
       incarnation,
       method,
       args,
+      version,
       chain: [],
       identity: { id: { caller, n, path: '' }, lowWaterMarks }, // [sender-is-incarnation]
       timeoutMs: NO_LIMIT_MS,
@@ -296,6 +297,7 @@ function deadLetterOf(
     method,
     args,
     init,
+    version,
     seed,
     origin = { from: actor, send: { caller, n } },
   }: SendEntry,
@@ -316,6 +318,7 @@ function deadLetterOf(
     method,
     args,
     init,
+    version,
     attempts,
     cause: origin.resumes && !resumes ? `${CALLS_AGAIN} ${cause}` : cause,
     code,

@@ -32,6 +32,8 @@ export interface SleepNote {
   readonly sends: number
   /** The targets that have not answered. */
   readonly stalled: readonly ActorKey[]
+  /** It has alarms or workflows that only another release can run, and `dueAt` leaves those out [undeclared-work-waits]. */
+  readonly hasHeld?: boolean
 }
 
 const REPLAYED: SleepNote = { dueAt: 0, places: [], sends: 0, stalled: [] }
@@ -62,13 +64,13 @@ export class Sleepers {
     return this.#notes.get(actor)?.dueAt
   }
 
-  add(actor: ActorKey, { dueAt, places, sends, stalled }: SleepNote): void {
-    if (places.length + sends === 0) {
+  add(actor: ActorKey, { dueAt, places, sends, stalled, hasHeld = false }: SleepNote): void {
+    if (places.length + sends === 0 && !hasHeld) {
       const [oldest] = this.#replayed.add(actor)
       if (this.#replayed.size > MOST_REPLAYED) this.#replayed.delete(oldest!)
       return
     }
-    const note = { dueAt, places, sends, stalled: stalled.slice(0, MOST_LINES) }
+    const note = { dueAt, places, sends, stalled: stalled.slice(0, MOST_LINES), hasHeld }
     this.#notes.set(actor, note)
     this.#sends += sends
     const wake = (): void => this.#wake(actor)

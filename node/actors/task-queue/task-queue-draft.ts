@@ -31,6 +31,7 @@ import { hashOf } from '../call/keys.ts'
 import { Occurrences } from '../call/nested-calls.ts'
 import type { TaskQueueLists } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
+import { argumentsFor, hasArguments } from '../type/stored-work.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
 import { isBegun, seedOfAlarm } from './alarms.ts'
 import { checkId, MAX_ALARMS, MAX_SEND_BYTES, MAX_SENDS, MIN_INTERVAL_MS, storedArguments } from './limits.ts'
@@ -104,10 +105,15 @@ export class TaskQueueDraft {
   }
 
   /** Throws TaskQueueFullError. */
-  send({ key, init }: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array): void {
+  send(
+    { key, init }: Pick<Target, 'key' | 'init'>,
+    method: string,
+    args: Uint8Array,
+    version?: number,
+  ): void {
     const { nameOf, take, wall } = this.#init
     const seed = { id: this.#seedFor(`send ${method} ${key}`) ?? nameOf(take()), at: Math.floor(wall()) }
-    this.add({ target: key, incarnation: 0, method, args, init, seed, ...traceForLater() })
+    this.add({ target: key, incarnation: 0, method, args, init, version, seed, ...traceForLater() })
   }
 
   /** Those from before this call. */
@@ -137,6 +143,7 @@ export class TaskQueueDraft {
     const { at, every } = timeOf(info, when, now)
     const args = storedArguments('an alarm', info.name, method, values)
     if (id !== undefined) checkId('an alarm', id)
+    const version = hasArguments(args) ? info.workVersion : undefined
     const wanted = { at, every, method, args, isDelay: 'afterMs' in when }
     const known = id ?? this.#idFor(wanted)
     const isNew = known === undefined || this.#find(known) === undefined
@@ -161,15 +168,19 @@ export class TaskQueueDraft {
         kept.method,
         kept.args,
         n,
-        { seedId: seedOfAlarm(this.#init.actor, kept).id },
+        { seedId: seedOfAlarm(this.#init.actor, kept).id, version: kept.version },
       ])
     }
     // An alarm that stays as it is also keeps its number and its failures.
-    else if (kept !== undefined && !isNew && isSame(kept, wanted)) return own
+    else if (kept !== undefined && !isNew && isSame(this.#readable(kept), wanted)) return own
     const time = kept === undefined || givesWay ? at : (kept.plannedAt ?? kept.at)
     const seedId =
       every === 0 && (kept && !givesWay ? kept.seedId : this.#seedFor(`alarm ${method} ${id ?? ''}`))
-    const extras = { ...traceForLater(), ...(seedId && { seedId }) }
+    const extras = {
+      ...traceForLater(),
+      ...(seedId && { seedId }),
+      ...(version !== undefined && { version }),
+    }
     this.#change(['set', own, time, every, method, args, drawn, ...ending(extras)])
     return own
   }
@@ -184,7 +195,10 @@ export class TaskQueueDraft {
     const free = all.filter(
       ({ id, method }) => id.startsWith('#') && method === wanted.method && !atStart?.has(id),
     )
-    const equal = free.find((alarm) => serves(alarm, wanted))
+    // An alarm that cannot be read may be the equal one, and would run beside the new one after the next release.
+    const read = (alarm: AlarmEntry) =>
+      atStart && alarm.id.startsWith(OF_START) ? this.#readable(alarm) : current(this.#init, alarm)
+    const equal = free.find((alarm) => serves(read(alarm), wanted))
     if (equal !== undefined || atStart === undefined || !repeats) return equal?.id
     return free.find(({ id }) => id.startsWith(OF_START))?.id
   }
@@ -196,8 +210,17 @@ export class TaskQueueDraft {
     const before = this.#find(id) ?? (isStart ? this.#init.taskQueue.alarm(id) : undefined)
     if (before === undefined) return undefined
     const isDue = before.at <= now || isBegun(before) || before.failures > 0
-    if (isStart && (isDue || serves(before, wanted))) return before // [activation-delays-no-alarm]
+    if (isStart && (isDue || serves(this.#readable(before), wanted))) return before // [activation-delays-no-alarm]
     return every !== 0 && isSameRhythm(before.every, every) ? before : undefined // [same-interval-keeps-time]
+  }
+
+  /** Undefined if the class cannot convert its arguments. Such an alarm equals no other, so it can be replaced. */
+  #readable(alarm: AlarmEntry): Call | undefined {
+    try {
+      return current(this.#init, alarm)
+    } catch {
+      return undefined
+    }
   }
 
   /** Whether there was one. */
@@ -211,9 +234,9 @@ export class TaskQueueDraft {
     this.#change(['deleted'])
   }
 
-  /** By time. */
+  /** By time. Throws UnfitWork. */
   list(): readonly ScheduledCall[] {
-    return listed(this.#all(), this.#init.makeRef)
+    return listed(this.#all(), this.#init)
   }
 
   #all(): AlarmEntry[] {
@@ -238,14 +261,23 @@ export class TaskQueueDraft {
     this.changes.push(change)
     if (change[0] === 'gone') this.#alarms.set(change[1], undefined)
     if (change[0] !== 'set') return
-    const [, id, at, every, method, args] = change
+    const [, id, at, every, method, args, , extras] = change
     this.#alarms.delete(id)
-    this.#alarms.set(id, { id, at, every, method, args, n: 0, failures: 0 })
+    this.#alarms.set(id, { id, at, every, method, args, n: 0, failures: 0, ...extras })
   }
 }
 
-const listed = (alarms: readonly AlarmEntry[], makeRef: MakeRef): readonly ScheduledCall[] =>
+type Reader = Pick<TaskQueueDraftInit, 'info' | 'makeRef'>
+
+/** With the arguments that its method would get. Throws UnfitWork. */
+const current = ({ info, makeRef }: Reader, alarm: AlarmEntry): AlarmEntry => ({
+  ...alarm,
+  args: argumentsFor(info, alarm, makeRef),
+})
+
+const listed = (alarms: readonly AlarmEntry[], reader: Reader): readonly ScheduledCall[] =>
   alarms
+    .map((alarm) => current(reader, alarm))
     .toSorted((a, b) => a.at - b.at)
     .map(({ id, at, every, method, args, failures }) => ({
       id,
@@ -253,17 +285,18 @@ const listed = (alarms: readonly AlarmEntry[], makeRef: MakeRef): readonly Sched
       everyMs: typeof every === 'number' && every > 0 ? every : undefined,
       ...(typeof every !== 'number' && { cron: every[0], timeZone: every[1] }),
       method,
-      args: decodeUser(args, makeRef) as readonly unknown[],
+      args: decodeUser(args, reader.makeRef) as readonly unknown[],
       failures,
     }))
 
 /** The workflows and alarms as of now, for a read that may list them after they have changed. */
 export const listsOf = (
   { workflows: { heads }, alarmList }: TaskQueue,
+  info: TypeInfo,
   makeRef: MakeRef,
 ): TaskQueueLists => ({
   workflows: () => heads.flatMap(withQueued),
-  alarms: () => listed(alarmList, makeRef),
+  alarms: () => listed(alarmList, { info, makeRef }),
 })
 
 /** It is due, and no attempt has begun. */
@@ -271,12 +304,12 @@ const isReady = (alarm: AlarmEntry, now: number): boolean =>
   alarm.at <= now && !isBegun(alarm) && alarm.failures === 0
 
 /** The alarm does what is wanted, and does it in time. */
-const serves = (alarm: Call, wanted: Wanted): boolean =>
+const serves = (alarm: Call | undefined, wanted: Wanted): boolean =>
   isSame(alarm, wanted) &&
   (wanted.every !== 0 || (wanted.isDelay ? alarm.at <= wanted.at : alarm.at === wanted.at))
 
-const isSame = (a: Call, b: Call): boolean =>
-  a.method === b.method && isSameRhythm(a.every, b.every) && Buffer.compare(a.args, b.args) === 0
+const isSame = (a: Call | undefined, b: Call): a is Call =>
+  a?.method === b.method && isSameRhythm(a.every, b.every) && Buffer.compare(a.args, b.args) === 0
 
 /** The first time of an alarm, and its rhythm. Throws BadInputError. */
 function timeOf(info: TypeInfo, when: AlarmTime, now: number): Pick<AlarmEntry, 'at' | 'every'> {

@@ -47,6 +47,8 @@ export interface TaskQueueDelegate {
 /** Runs the workflows in the task queue (../workflow/runs.ts). */
 export interface WorkflowRunner {
   readonly isBusy: boolean
+  /** [undeclared-work-waits] */
+  readonly hasHeld: boolean
   /** The end of the first wait, in wall-clock milliseconds. Infinity if none has an end. */
   readonly dueAt: number
   /** Workflows were started, changed or removed. */
@@ -166,11 +168,13 @@ export class TaskQueueRunner {
   sleep(): void {
     const { log, entry } = this.#init
     const isAtWork = this.#hasStarted && !this.#stopped && !this.hasPausedWork
-    if (isAtWork && !log.taskQueue.hasOnlyAlarms && this.isQuiet(true)) {
+    const hasHeld = this.#alarms?.hasHeld === true || this.#workflows?.hasHeld === true
+    if (isAtWork && (hasHeld || !log.taskQueue.hasOnlyAlarms) && this.isQuiet(true)) {
       const { dueAt: sendsAt = Infinity, sends = 0, stalled = [] } = this.#waitingSends ?? {}
       const { dueAt: stepsAt = Infinity, places = [] } = this.#workflows?.bequeath() ?? {}
-      const dueAt = Math.min(sendsAt, stepsAt, log.taskQueue.first()?.at ?? Infinity)
-      this.#services.sleepers.add(entry.key, { dueAt, places, sends, stalled })
+      const alarmAt = hasHeld ? this.#alarms?.dueAt : log.taskQueue.first()?.at
+      const dueAt = Math.min(sendsAt, stepsAt, alarmAt ?? Infinity)
+      this.#services.sleepers.add(entry.key, { dueAt, places, sends, stalled, hasHeld })
     }
     this.stop()
   }
@@ -408,7 +412,7 @@ export class TaskQueueRunner {
 
   /** The alarm's run as a call of the actor to itself. */
   #frameOf(alarm: AlarmEntry): CallFrame {
-    const { n, method, args, trace } = alarm
+    const { n, method, args, version, trace } = alarm
     const call = ownCall(this.#init.entry, n, '')
     const open = this.#neededNumbers
     // Evaluated when the method has its turn: until then, an earlier call may have taken numbers that are not recorded
@@ -425,6 +429,7 @@ export class TaskQueueRunner {
       lowWaterMarks,
       method,
       args,
+      version,
       leftMs: NO_LIMIT_MS,
       ...(trace && { trace }),
     }

@@ -88,6 +88,7 @@ export class WorkflowsDraft implements WorkflowsView {
       key: seedFor(`workflow ${id}`, n),
       method,
       args,
+      version: info.workVersion,
       startedAt: Math.floor(wall()),
       ...traceForLater(),
     }

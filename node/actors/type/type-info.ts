@@ -16,6 +16,7 @@ import { type Isolation, isolationOf } from './isolation.ts'
 import { checkLabels, placementOf } from './placement.ts'
 import { BUILT_IN, isReserved, RECEIPTS_TYPE, RESOLVE_WORKFLOW, SYSTEM_CALLS, TERMINATE } from './reserved.ts'
 import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
+import { workVersionOf } from './stored-work.ts'
 
 export interface TypeInfo extends TypeEntry {
   readonly name: string
@@ -24,6 +25,8 @@ export interface TypeInfo extends TypeEntry {
   readonly maxRestarts: number
   /** Version of the class's states; 0 if it has none. */
   readonly version: number
+  /** The version that its new work stores [work-knows-its-version]. */
+  readonly workVersion: number
   readonly methods: ReadonlySet<string>
   /** Also includes the methods that only the actor's own alarms may call. */
   readonly allMethods: ReadonlySet<string>
@@ -99,6 +102,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
       )
   const options = registryOptions(name, input)
   const layout = layoutOf(name, options)
+  const version = versionOf(name, type)
   return {
     name,
     type,
@@ -109,7 +113,8 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     staysAwake: layout !== 'hashed' || input.idleMs === 0 || (input.maxRestarts ?? -1) >= 0,
     creates: createsOf(name, input, methods, readOnly),
     hasStandIns: input.creates === undefined && (layout === 'hashed' || isReserved(name)),
-    version: versionOf(name, type),
+    version,
+    workVersion: workVersionOf(name, type, version),
     methods,
     allMethods,
     hooks: new Set(all.filter((method) => HOOKS.has(method))),

@@ -46,6 +46,8 @@ export interface WorkflowParts {
   readonly commit: (patches: Uint8Array | undefined, changes: readonly TaskQueueChange[], did: string) => void
   /** True if the class here lacks the method, and the actor moves to a peer that has it. */
   readonly movesFor: (method: string) => boolean
+  /** Runs `convert` as a part of that work. If it throws, the status of the actor says why the work waits. */
+  readonly converting: <Converted>(work: Query, convert: () => Converted) => Converted
   /**
    * Registers work that may have crashed the last host, and resolves with the function that ends its poison check.
    * Quarantined work waits here while it is wanted.

@@ -65,6 +65,7 @@ import type { Place } from '../task-queue/places.ts'
 import { begunAmong, failedAfter, reopened } from '../task-queue/workflow-retry.ts'
 import { checkRunnable, endOf } from '../task-queue/workflows-draft.ts'
 import { pauseAfter } from '../type/retry-policy.ts'
+import { needsConversion, workflowFor } from '../type/stored-work.ts'
 import { Attempt, type Ending, seedOfName } from './attempt.ts'
 import { Branches, type FlowBranch, type Fork } from './branches.ts'
 import { Fit, UNDEFINED } from './fit.ts'
@@ -147,7 +148,7 @@ export class WorkflowRun {
   readonly #asked = new Set<string>()
   /** How its method has ended, or the mistake that has stopped it. */
   #ending: Ending | undefined
-  #phase: 'starting' | 'waiting' | 'queued' | 'in turn' = 'starting'
+  #phase: 'starting' | 'held' | 'waiting' | 'queued' | 'in turn' = 'starting'
   /** Something has happened during the current turn. */
   #isWoken = false
   #turns = 0
@@ -179,8 +180,15 @@ export class WorkflowRun {
 
   /** It only waits for times, states or slots, and its records say so [due-time-from-tasks]. So its actor may leave memory. */
   get isQuiet(): boolean {
+    // Only an open step makes the next owner start the actor.
+    if (this.isHeld) return this.#steps.values().some(({ end }) => end === undefined)
     if (this.#wanted().some((open) => this.#stored(open) === undefined)) return false
     return this.#phase === 'waiting' && this.#open.size > 0 && this.attempts.size === 0
+  }
+
+  /** [undeclared-work-waits] */
+  get isHeld(): boolean {
+    return this.#phase === 'held'
   }
 
   /** Abandoned attempts that a compensation waits for. The next host would not know of them [compensation-waits]. */
@@ -209,14 +217,15 @@ export class WorkflowRun {
   /** `isResumed`: an earlier object has run it. Rejects if the actor ends here. */
   async start(isResumed: boolean): Promise<void> {
     const { info, services, movesFor, beginPoisonCheck } = this.#parts
-    const { id, method, args } = this.#head
+    const { id, method } = this.#head
     while (!this.#isOver && movesFor(method)) await sleep(services.clock, MOVE_PAUSE_MS)
     for (const { name, isRunning } of this.#steps.values()) if (isRunning) this.#suspects.add(name)
     // Also waits if it is new, so that the record that has started it is complete.
     this.#endPoisonCheck = await (isResumed
       ? beginPoisonCheck({ method, args: encode(id) }, this.#suspects.size > 0, () => !this.#isOver)
       : undefined)
-    if (this.#isOver) return this.#endPoisonCheck?.(false)
+    if (needsConversion(info, this.#head.version) && info.allMethods.has(method)) await this.#convert()
+    if (this.#isOver || this.isHeld) return this.#endPoisonCheck?.(false)
     this.#phase = 'waiting'
     try {
       checkRunnable(info, method)
@@ -226,7 +235,7 @@ export class WorkflowRun {
     this.wake() // also if the code asks for nothing
     const outcome = await invoke(
       this.#parts,
-      { kind: 'workflow', method, workflow: id, args: encode([id, args]) },
+      { kind: 'workflow', method, workflow: id, args: encode([id, this.#head.args]) },
       {
         cancellation: this.#life,
         flow: { place: 'workflow', ask: (request) => this.#hear(request) },
@@ -234,6 +243,27 @@ export class WorkflowRun {
     )
     this.#ending ??= outcome
     this.wake()
+  }
+
+  /** Stores the arguments and all results in the version of the class, before the code adds any [work-knows-its-version]. */
+  #convert(): Promise<void> {
+    const { info, services, takeTurn, converting, commit } = this.#parts
+    const convert = () => workflowFor(info, this.#head, this.#steps.values(), services.makeRef)
+    const store = async (): Promise<void> => {
+      if (this.#isOver) return
+      const { id, method } = this.#head
+      let converted: ReturnType<typeof convert>
+      try {
+        converted = converting({ method, args: encode(id) }, convert)
+      } catch {
+        this.#phase = 'held'
+        return this.#freeInherited()
+      }
+      const steps = converted.steps.map((step): TaskQueueChange => ['step', id, step])
+      this.#head = converted.head
+      commit(undefined, [['workflow', converted.head], ...steps], `#workflow ${method}`)
+    }
+    return new Promise((resolve) => takeTurn(() => store().then(resolve)))
   }
 
   /** Compares by identity, because a restore brings a workflow back with the same key but other steps. */

@@ -63,6 +63,9 @@ export class WorkflowRuns implements WorkflowRunner {
   get isBusy(): boolean {
     return this.#runs.values().some(({ isQuiet }) => !isQuiet)
   }
+  get hasHeld(): boolean {
+    return this.#runs.values().some(({ isHeld }) => isHeld)
+  }
   /** The number of runs. */
   get size(): number {
     return this.#runs.size
@@ -87,7 +90,8 @@ export class WorkflowRuns implements WorkflowRunner {
       const places = claims.get(key) ?? []
       claims.delete(key)
       this.#makeDormant(workflow, places)
-      if (!onlyWaits(workflow, places)) this.#rouse(id)
+      // A start has cleared the notice of a held workflow, and only its run brings that back.
+      if (note.hasHeld || !onlyWaits(workflow, places)) this.#rouse(id)
     }
     for (const place of [...claims.values()].flat()) place.free()
   }
@@ -96,7 +100,7 @@ export class WorkflowRuns implements WorkflowRunner {
   shed(): void {
     for (const [id, run] of this.#runs) {
       const workflow = this.#parts.log.taskQueue.workflows.get(id)
-      if (!workflow || !run.isQuiet || run.hasOverdue || !onlyWaits(workflow, [])) continue
+      if (!workflow || !run.isQuiet || run.isHeld || run.hasOverdue || !onlyWaits(workflow, [])) continue
       this.#runs.delete(id)
       this.#makeDormant(workflow, run.takePlaces())
       run.stop()
@@ -111,7 +115,9 @@ export class WorkflowRuns implements WorkflowRunner {
 
   /** Gives up all claims, for the time in which the actor sleeps. */
   bequeath(): Pick<SleepNote, 'dueAt' | 'places'> {
-    const open = this.#parts.log.taskQueue.workflows.all().filter(({ head }) => head.failure === undefined)
+    const open = this.#parts.log.taskQueue.workflows
+      .all()
+      .filter(({ head }) => head.failure === undefined && !this.#runs.get(head.id)?.isHeld)
     const places = open.map(
       ({ head: { id } }) => this.#runs.get(id)?.takePlaces() ?? this.#dormant.get(id)?.places ?? [],
     )

@@ -291,7 +291,7 @@ export const commands: Variants<Command, 'kind'> = {
       object<Extract<Command, { kind: 'notice' }>['notices'][number]>({
         actor: singleActor,
         epoch: count,
-        status: oneOf('running', 'failing', 'unfit', 'halted', 'stopped'),
+        status: oneOf('running', 'failing', 'held', 'unfit', 'halted', 'stopped'),
         text: text(4096),
       }),
       MANY,

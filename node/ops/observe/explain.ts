@@ -151,6 +151,8 @@ function answering(seen: SeenActor, { isLive }: Known): Answering {
     )
   if (entry.poisonChecks.some(({ lost }) => lost > 1))
     return { answers: true, sentence: `${key} answers calls, except for one: ${ended(cause)}` }
+  if (notice?.status === 'held' && !problem && !silence)
+    return { answers: true, sentence: `${key} answers calls, but has work that waits: ${ended(cause)}` }
   if (cause || problem) return no(`${key} answers no calls: ${ended(cause || problem)}`)
   if (silence)
     return no(

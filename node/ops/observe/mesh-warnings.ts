@@ -224,5 +224,6 @@ function whyItWaits(actor: PlacedActor, driver: MeshDriver): string {
   if (notice?.status === 'halted') return `${key} waits: ${notice.text}`
   const quarantined = poisonChecks.find(isQuarantined)
   if (quarantined !== undefined) return quarantineReason(actor, quarantined)
+  if (notice?.status === 'held') return `${key} has work that waits: ${notice.text}`
   return notice ? `${key} does not start: ${notice.text}` : ''
 }

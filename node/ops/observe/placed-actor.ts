@@ -33,7 +33,7 @@ export function placedActor(registry: RegistryState | undefined, key: ActorKey):
   return shard && placedIn(shard, key)
 }
 
-/** The shard's actors that are halted, failing, unfit or stopped, or have quarantined work. */
+/** The shard's actors that are halted, failing, unfit or stopped, or have held or quarantined work. */
 function remarkableIn(shard: ShardEntry): readonly PlacedActor[] {
   const { notices = [], poisonChecks = [] } = shard
   const named = [
@@ -48,7 +48,8 @@ export const isUnfit = ({ notice, owner }: PlacedActor): boolean =>
   notice?.status === 'unfit' && owner !== null
 
 export function stateOf({ notice, owner, poisonChecks, status }: PlacedActor): ActorStatus['status'] {
-  if (notice !== undefined) return notice.status === 'stopped' ? 'stopped' : 'waiting'
+  if (notice !== undefined && notice.status !== 'held')
+    return notice.status === 'stopped' ? 'stopped' : 'waiting'
   const cannotStart = poisonChecks.some(
     (poisonCheck) => isQuarantined(poisonCheck) && poisonCheck.method === START.method,
   )

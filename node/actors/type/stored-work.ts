@@ -1,0 +1,172 @@
+// Converts stored work for the release that runs it (ADR 0070).
+//
+// An alarm was set to `charge(20)` when amounts were euros, and rings when they are cents. Types are gone at run time, so only
+// the class can say what has changed: `static migrateWork` has an entry for each other version whose work it can run.
+//
+// - [work-knows-its-version] Alarms, sends, workflows and dead letters store the version for which their arguments and
+//   results are meant. That is the lowest version from which the class has declared them unchanged, so a rollback to
+//   that version needs no conversion.
+// - [undeclared-work-waits] Work with arguments or results of another version runs only after `migrateWork` has converted
+//   them. Until then the work stays where it is, keeps its number, and uses up no attempt.
+
+import { types } from 'node:util'
+import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { StepEntry, WorkflowStart } from '../../../checkpoint/records/workflows.ts'
+import { reasonOf } from '../../../checkpoint/store/errors.ts'
+import type { ActorClass } from '../../api/actor.ts'
+import { BadInputError, MeshError } from '../../api/errors.ts'
+import type { StoredWork } from '../../api/migrations.ts'
+
+const UNCHANGED = 'unchanged'
+const EMPTY_LIST_BYTES = encode([]).length
+const NO_RESULT = encodeUser(undefined, 'result').slice()
+
+export const UNFIT_WORK = 'UNFIT_WORK'
+
+/** [undeclared-work-waits] */
+export class UnfitWork extends MeshError {
+  constructor(message: string) {
+    super(UNFIT_WORK, message, { executed: 'no' })
+  }
+}
+
+/** What a conversion needs to know of a class. */
+export interface WorkReader {
+  readonly name: string
+  readonly type: ActorClass
+  readonly version: number
+  /** The version that its new work stores [work-knows-its-version]. */
+  readonly workVersion: number
+}
+
+/** A send, an alarm or a dead letter. `args` and `init`, the arguments of the constructor, are encoded. */
+export interface StoredCall {
+  readonly method: string
+  readonly args: Uint8Array
+  readonly init?: Uint8Array | undefined
+  /** Undefined if the arguments are right for every version. */
+  readonly version?: number | undefined
+}
+
+export const hasArguments = (encoded: Uint8Array | undefined): encoded is Uint8Array =>
+  encoded !== undefined && encoded.length > EMPTY_LIST_BYTES
+
+/** [work-knows-its-version]. Throws BadInputError if `migrateWork` is malformed. */
+export function workVersionOf(name: string, { migrateWork = {} }: ActorClass, version: number): number {
+  const isEntry = ([from, entry]: [string, unknown]): boolean =>
+    /^(0|[1-9]\d*)$/.test(from) &&
+    from !== `${version}` &&
+    (entry === UNCHANGED || typeof entry === 'function')
+  if (typeof migrateWork !== 'object' || migrateWork === null || !Object.entries(migrateWork).every(isEntry))
+    throw new BadInputError(
+      `${name}.migrateWork must be an object whose keys are other versions than its own, ${version}, each with a function or 'unchanged': static migrateWork = { ${Math.abs(version - 1)}: 'unchanged' }`,
+    )
+  let lowest = version
+  while (migrateWork[lowest - 1] === UNCHANGED) lowest--
+  return lowest
+}
+
+export const needsConversion = (reader: WorkReader, version: number | undefined): version is number =>
+  version !== undefined && (version < reader.workVersion || version > reader.version)
+
+/** The arguments of the method for this class. Throws UnfitWork. */
+export function argumentsFor(
+  reader: WorkReader,
+  { method, args, version }: StoredCall,
+  makeRef: MakeRef,
+): Uint8Array {
+  if (!needsConversion(reader, version) || !hasArguments(args)) return args
+  return converted(reader, { method, args, results: new Map() }, version, makeRef).args
+}
+
+/** For a call that creates its actor: also converts the arguments of the constructor. Throws UnfitWork. */
+export function creatingCallFor<Call extends StoredCall>(
+  reader: WorkReader,
+  call: Call,
+  makeRef: MakeRef,
+): Call {
+  const { init, version } = call
+  if (!needsConversion(reader, version) || !hasArguments(init)) return call
+  return {
+    ...call,
+    init: argumentsFor(reader, { method: 'constructor', args: init, version }, makeRef),
+    args: argumentsFor(reader, call, makeRef),
+    version: undefined,
+  }
+}
+
+/** The head of a workflow for this class, and the steps that have results. Throws UnfitWork. */
+export function workflowFor<Head extends WorkflowStart>(
+  reader: WorkReader,
+  head: Head,
+  steps: Iterable<StepEntry>,
+  makeRef: MakeRef,
+): { readonly head: Head; readonly steps: readonly StepEntry[] } {
+  const done = [...steps].filter(
+    ({ kind, end }) => kind !== 'race' && end?.how === 'done' && Buffer.compare(end.value, NO_RESULT) !== 0,
+  )
+  const stored = { ...head, results: new Map(done.map(({ name, end }) => [name, end!.value])) }
+  const hasData = hasArguments(head.args) || done.length > 0
+  const { args, results } =
+    hasData && needsConversion(reader, head.version)
+      ? converted(reader, stored, head.version, makeRef)
+      : stored
+  return {
+    head: { ...head, args, version: reader.workVersion },
+    steps: done.map((step) => ({ ...step, end: { ...step.end!, value: results.get(step.name)! } })),
+  }
+}
+
+interface Encoded {
+  readonly method: string
+  readonly args: Uint8Array
+  /** By the names of the steps. */
+  readonly results: ReadonlyMap<string, Uint8Array>
+}
+
+/** Each entry of `migrateWork` brings the work one version closer to that of the class. */
+function converted(
+  { name, type, version }: WorkReader,
+  stored: Encoded,
+  from: number,
+  makeRef: MakeRef,
+): Encoded {
+  const { method } = stored
+  const what = `work for ${name}.${method} has the arguments or results of version ${from}`
+  let work = stored
+  for (let at = from; at !== version; at += Math.sign(version - from)) {
+    const entry = type.migrateWork?.[at]
+    if (entry === undefined)
+      throw new UnfitWork(
+        `${what}, but the class has version ${version}. Deploy it with static migrateWork = { ${at}: 'unchanged' } if they mean the same, or else with { ${at}: (work) => … }, which converts them`,
+      )
+    try {
+      if (typeof entry === 'function') work = encoded(entry(decoded(work, makeRef)), stored)
+    } catch (error) {
+      throw new UnfitWork(
+        `${what}, and ${name}.migrateWork[${at}] failed for them: ${reasonOf(error)}. Deploy one that handles them`,
+      )
+    }
+  }
+  return work
+}
+
+const decoded = ({ method, args, results }: Encoded, makeRef: MakeRef): StoredWork => ({
+  method,
+  args: decodeUser(args, makeRef) as unknown[],
+  results: Object.fromEntries(Array.from(results, ([step, value]) => [step, decodeUser(value, makeRef)])),
+})
+
+function encoded(work: StoredWork, { method, results }: Encoded): Encoded {
+  if (types.isPromise(work)) work.catch(() => {}) // Nobody waits for it.
+  const steps = [...results.keys()]
+  const hasSteps = steps.every((step) => Object.hasOwn(work?.results ?? {}, step))
+  if (work?.method !== method || !Array.isArray(work.args) || !hasSteps)
+    throw new TypeError('it must return the work at once, with the same method and the same names of results')
+  return {
+    method,
+    args: encodeUser(work.args, 'arguments').slice(),
+    results: new Map(steps.map((step) => [step, encodeUser(work.results[step], 'result').slice()])),
+  }
+}
