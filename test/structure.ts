@@ -65,7 +65,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     activation: ['workflow', 'watch', 'transaction'],
     host: ['activation'],
     query: ['host'],
-    system: ['host'],
+    system: ['query', 'kv'],
     consumer: ['query', 'system'],
     admin: ['system'],
     archive: ['host'],

@@ -81,6 +81,7 @@ import { serveRestores } from './storage/read/journal-service.ts'
 import { RecordCache } from './storage/read/record-cache.ts'
 import { DeadLetters, deadLetterStoreOn } from './system/dead-letters.ts'
 import { DeclaredJobs, jobLogOn } from './system/declared-jobs.ts'
+import { eraseKeptData } from './system/kept-data.ts'
 import { RecheckLog } from './system/recheck-log.ts'
 import type { HoldAlarm } from './task-queue/services.ts'
 import { AppTransactions, Receipt } from './transaction/app-transactions.ts'
@@ -350,6 +351,7 @@ export class Runtime {
     this.queries = new Queries({ ...parts, firstActors }, init.rows ?? new MemoryTable())
     this.eraser = new Eraser({
       ...parts,
+      eraseKeptData: () => eraseKeptData(parts, this.queries),
       purgeRows: () => this.queries.replicas.purge(),
       flushArchive: (timeoutMs) => this.archiver.flushPatiently(timeoutMs),
     })

@@ -698,8 +698,8 @@ export interface MeshNode {
   migrations(): readonly MigrationStatus[]
   /**
    * Removes the data of deleted actors from the files of all peers now, instead of within a week. It rewrites the segments
-   * with such data while calls go on, and resolves when the running peers have finished. A repeat of a call to such an actor
-   * may then get CALL_EXPIRED. Rejects with MESH_UNAVAILABLE if there is no head.
+   * with such data while calls go on, and resolves when the running peers have finished. A repeat of a call to such an actor,
+   * or of any earlier transaction with a key, may then get CALL_EXPIRED. Rejects with MESH_UNAVAILABLE if there is no head.
    */
   erase(options?: EraseOptions): Promise<EraseOutcome>
   /**

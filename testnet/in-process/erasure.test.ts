@@ -4,6 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
 import type { EraseOutcome } from '../../node/api/node.ts'
+import type { TransactionWork } from '../../node/api/transactions.ts'
 import type { Workflow } from '../../node/api/workflow-types.ts'
 import { createTestMesh } from './index.ts'
 import { isOnDisks } from './mesh.ts'
@@ -85,6 +86,59 @@ test('an erasure takes state, history, answers and notices out of all logs, and 
   await expect(move()).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
   expect(await node.hasActor(Customer, 'ada')).toBe(false)
   expect((await node.actorState(Customer, 'bob')).state).toEqual({ address: 'Baker Street' })
+})
+
+test.each(['at once', 'after a deployment'])(
+  '[erasure-empties-receipts]: a transaction loses its result, and does not run again: %s',
+  async (when) => {
+    const { mesh, node, ada, isInLogs } = await stage()
+    let runs = 0
+    const keyed = (name: string, work: (...tx: Parameters<TransactionWork<unknown>>) => Promise<unknown>) =>
+      node.transaction((tx) => work(tx).finally(() => runs++), { idempotencyKey: name, name, args: [] })
+    const move = () => keyed('move', (tx) => tx.actor(Customer, 'ada').move(ADDRESS))
+    const count = () =>
+      keyed('count', (tx) =>
+        tx
+          .actor(Customer, 'bob')
+          .note('')
+          .then(() => 17),
+      )
+    await node.transaction((tx) => tx.actor(Customer, 'ada').send.note(ADDRESS), {
+      idempotencyKey: 'send',
+      name: 'send',
+      args: [ADDRESS],
+    })
+    await ada.note('Elm Street')
+    expect([await move(), await count()]).toEqual([ADDRESS, 17])
+    if (when !== 'at once') await mesh.deploy()
+    await node.deleteActor(Customer, 'ada')
+    expect(await move()).toBe(ADDRESS)
+    await mesh.advance('10 seconds') // The receipts fall asleep, and store their answers.
+    const before = runs
+    expect(await mesh.peer(0).erase()).toMatchObject({ done: true })
+    expect(await isInLogs(ADDRESS)).toBe(false)
+    await expect(move()).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
+    expect([await count(), runs, await node.hasActor(Customer, 'ada')]).toEqual([17, before, false])
+  },
+)
+
+test('an erasure removes the name of a deleted key', async () => {
+  const { node, isInLogs } = await stage()
+  await node.kv.put(ADDRESS, 1)
+  await node.kv.delete(ADDRESS)
+  expect(await node.erase()).toMatchObject({ done: true })
+  expect(await isInLogs(ADDRESS)).toBe(false)
+})
+
+test('an actor that gets no more calls loses the result of an expired key with its history', async () => {
+  const { mesh, node, bob, isInLogs } = await stage()
+  await bob.note('Baker Street')
+  await mesh.peer(0).actor(Customer, 'bob').with({ idempotencyKey: 'move' }).move(ADDRESS)
+  await bob.note('Baker Street')
+  await mesh.deploy()
+  await mesh.advance('25 hours')
+  expect(await node.erase({ all: true })).toMatchObject({ done: true })
+  expect(await isInLogs(ADDRESS)).toBe(false)
 })
 
 test.each([0, 1, 2])('peer %i is named while it is away, and erases when it returns', async (away) => {

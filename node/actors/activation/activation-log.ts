@@ -6,6 +6,7 @@
 import { isError } from '../../../checkpoint/realms.ts'
 import { ActorLog, type ActorLogOptions } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
+import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
 import { type Link, linksOf } from '../../../checkpoint/records/links.ts'
 import { BEGINNING, isKept, isTombstone, NEVER, type Place } from '../../../checkpoint/records/records.ts'
 import type { Stored } from '../../../checkpoint/records/replay.ts'
@@ -204,6 +205,14 @@ export class ActivationLog {
     this.endedAt = clock.now()
     await this.#log!.writeSnapshot()
     await this.written()
+  }
+
+  /** Before a copy: drops expired keys, and the answers that an erasure is to remove. Returns whether there were such answers. */
+  eraseAnswers(): boolean {
+    const [log, { mesh, clock }] = [this.#log, this.#init.services]
+    log?.keys?.forget(clock.wall()) // Otherwise an actor that gets no more calls would keep their results for ever.
+    if (log === undefined || !mesh.registry!.erasure.answers) return false
+    return eraseAnswers(log, isTombstone(log) ? log.sequence : 0)
   }
 
   /** See {@link ActorLog.vacate}. */

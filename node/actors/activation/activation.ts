@@ -1,9 +1,8 @@
 // The in-memory entry of one actor name, whether or not the actor exists. life.ts decides its phases. This file turns
 // requests into events, and runs each phase's task. A task writes nothing once its signal is aborted.
 
-import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
 import type { Link } from '../../../checkpoint/records/links.ts'
-import { isEnding, isTombstone, NEVER, wakeTimeOf } from '../../../checkpoint/records/records.ts'
+import { isEnding, NEVER, wakeTimeOf } from '../../../checkpoint/records/records.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
@@ -654,13 +653,11 @@ export class Activation {
 
   async #copy(): Promise<void> {
     const { tests, converts, isSkippedIfUnfit, resolve, reject } = this.#copying!
-    const log = this.log.now
     this.#copying = undefined
     const beforeWriting = (): void => {
       if (this.isLeaving) throw new MeshUnavailableError(`${this.entry.key} is moving`) // [nothing-after-hand-over]
-      if (log === undefined || !this.#init.services.mesh.registry!.erasure.answers) return
       // A replay would bring the answers back, so the whole chain goes.
-      if (eraseAnswers(log, isTombstone(log) ? log.sequence : 0)) tests.push(() => true)
+      if (this.log.eraseAnswers()) tests.push(() => true)
     }
     try {
       const conversion = converts ? await this.#convert(isSkippedIfUnfit) : 'unchanged'

@@ -5,9 +5,8 @@
 // as before, and count only once the registry lists them [lent-epoch-has-one-writer]. If a host with the class appears
 // meanwhile, it gets the shards at once, and the registry refuses the rest.
 
-import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
 import { linksOf } from '../../../checkpoint/records/links.ts'
-import { isFreed, isTombstone } from '../../../checkpoint/records/records.ts'
+import { isFreed } from '../../../checkpoint/records/records.ts'
 import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
 import type { JournalClass } from '../../../mesh/log-types.ts'
 import { hasLabels } from '../../../mesh/placement/candidates.ts'
@@ -152,10 +151,9 @@ class Evacuation {
     logs.push(log)
   }
 
-  #write({ now }: ActivationLog): Promise<void> {
-    const log = now!
-    if (this.#init.mesh.registry!.erasure.answers) eraseAnswers(log, isTombstone(log) ? log.sequence : 0)
-    return log.writeSnapshot()
+  #write(log: ActivationLog): Promise<void> {
+    log.eraseAnswers()
+    return log.now!.writeSnapshot()
   }
 
   /** What the registry has, unless somebody else has had the shards meanwhile. */

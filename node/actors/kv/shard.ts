@@ -109,6 +109,13 @@ export class KvShard extends Actor<ShardState> {
     return true
   }
 
+  /** For an erasure, because the name of a deleted key may be a person's address [changes-since-revision]. */
+  erase(): void {
+    const { state } = this
+    state.forgotten = Math.max(state.forgotten, ...state.gone.values())
+    state.gone.clear()
+  }
+
   keys(prefix: string): readonly string[] {
     return [...this.state.entries.keys()].filter((key) => key.startsWith(prefix))
   }

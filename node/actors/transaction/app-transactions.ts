@@ -3,11 +3,18 @@
 // primary finishes alone.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
+import { erased, isErased } from '../../../checkpoint/records/erased.ts'
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import { Actor } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { ActorDiedError, BadInputError, CallCancelledError, NotFoundError } from '../../api/errors.ts'
+import {
+  ActorDiedError,
+  BadInputError,
+  CallCancelledError,
+  CallExpiredError,
+  NotFoundError,
+} from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { running } from '../../api/running-call.ts'
 import type { KeyedTransaction, TransactionOptions, TransactionWork } from '../../api/transactions.ts'
@@ -42,8 +49,8 @@ const OPTIONS = {
 
 type Send = readonly [to: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array]
 type Returned = { readonly value: unknown }
-/** `digest`: of the name and the arguments of the transaction. */
-type Kept = Returned & { readonly digest: string }
+/** `digest`: of the name and the arguments of the transaction. An erasure removes `returned`. */
+type Kept = { readonly digest: string; readonly returned?: Returned }
 type Outcome = Returned | { readonly error: unknown }
 
 /** The call that asks the primary to commit. */
@@ -84,25 +91,43 @@ function keyOfTransaction(options: TransactionOptions): CallKey | undefined {
  * A function has no actor that could keep its idempotency key and deliver its sends. So one that needs either makes this
  * actor a participant. Its lock lets repeats wait for each other.
  */
-export class Receipt extends Actor<{ returned?: Kept }> {
+export class Receipt extends Actor<{ kept?: Kept }> {
   static readonly actorName = RECEIPTS_TYPE
   static readonly [BUILT_IN] = true
   static readonly options = { idleMs: 5000 }
 
   open(): Kept | undefined {
-    return this.state.returned
+    return this.state.kept
   }
 
-  close(sends: readonly Send[], returned: Kept | undefined): void {
+  close(sends: readonly Send[], kept: Kept | undefined): void {
     for (const send of sends) currentScope()!.sending((outbox) => outbox.send(...send))
-    if (returned === undefined) return this.context.deleteSelf()
-    this.state.returned = returned
+    if (kept === undefined) return this.context.deleteSelf()
+    this.state.kept = kept
     this.schedule.after(RECEIPT_MS, this._expire)
+  }
+
+  /** [erasure-empties-receipts] */
+  erase(): void {
+    const { kept } = this.state
+    if (kept) this.state.kept = { digest: kept.digest }
   }
 
   _expire(): void {
     this.context.deleteSelf()
   }
+}
+
+/** Whether an erasure has something to remove from that state of a receipt. */
+export const hasResult = (state: Receipt['state'] | undefined): boolean =>
+  isErased(erased(encode(state?.kept?.returned?.value)))
+
+function repeated(first: Kept, key: CallKey): Outcome {
+  if (first.digest !== key.digest) return { error: keyReused() }
+  if (first.returned) return first.returned
+  const text =
+    'a transaction with this idempotencyKey has committed, and does not run again. An erasure has removed its result, so read what you need from the actors'
+  return { error: new CallExpiredError(text, { executed: 'unknown' }) }
 }
 
 export class AppTransactions {
@@ -206,9 +231,10 @@ export class AppTransactions {
       enter(() => client.call(target(receipt), method, args))
     try {
       const first = key && ((await ask('open')) as Kept | undefined)
-      if (first) return first.digest === key?.digest ? first : { error: keyReused() }
+      if (first) return repeated(first, key)
       const value = await work(enter, scope.signal)
-      if (key || sends.length > 0) await ask('close', sends, key && { value, digest: key.digest })
+      if (key || sends.length > 0)
+        await ask('close', sends, key && { digest: key.digest, returned: { value } })
       return { value }
     } catch (error) {
       return { error }

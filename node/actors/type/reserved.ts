@@ -21,9 +21,9 @@ export const RECHECKS_TYPE = builtIn('mesh:rechecks')
 /** No actor. It stands for the callbacks of gateways in an origin. */
 export const GATEWAY = actorKey(`${PREFIX}gateway`, 'all')
 
-/** Keys and dead letters are deleted by changing the actor that has them. So an erasure removes its earlier states. */
+/** Keys, dead letters and the results of transactions are deleted by changing the actor that has them. So an erasure removes its earlier states. */
 export const erasesHistory = (actor: ActorKey): boolean =>
-  actor.startsWith(PREFIX) && [KV_TYPE, DEAD_LETTERS_TYPE].includes(typeOfActor(actor))
+  actor.startsWith(PREFIX) && [KV_TYPE, DEAD_LETTERS_TYPE, RECEIPTS_TYPE].includes(typeOfActor(actor))
 
 /** Marks the mesh's own classes. Apps cannot name this symbol. */
 export const BUILT_IN: unique symbol = Symbol('built-in')

@@ -32,6 +32,8 @@ interface EraserParts {
   readonly store: LogStore
   readonly inventories: Inventories
   readonly logger: RuntimeLogger
+  /** Removes what built-in actors keep of the app's data from their states. Rejects like a call. */
+  readonly eraseKeptData: () => Promise<void>
   readonly purgeRows: () => Promise<void>
   /** Waits for the archiver for that long at most. Never rejects. */
   readonly flushArchive: (timeoutMs: number) => Promise<void>
@@ -71,6 +73,7 @@ export class Eraser {
     if (!(waitMs >= 0)) throw new BadInputError(`waitMs is ${waitMs}: give 0 or more milliseconds`)
     if (check) await mesh.catchUp()
     else {
+      await this.#init.eraseKeptData()
       const result = await mesh.command({ kind: 'erase', at: 0, answers: true, ...(all && { all: true }) })
       if (!result.ok) throw new MeshUnavailableError(`the erasure has not begun: ${result.detail}`)
     }
