@@ -544,8 +544,8 @@ export interface MeshNode {
    * all. It runs again after a conflict. Rejects with what `work` throws, with TAKEN, KEY_REUSED or TRANSACTION_LIMIT, or like
    * a call. Only an error with `executed: 'unknown'` leaves open whether it has committed. Needs the role `host`.
    */
-  transaction<Result, Work = unknown>(
-    work: TransactionWork<Result> & TakingTx<Work>,
+  transaction<Result, Fn = unknown>(
+    work: TransactionWork<Result> & TakingTx<Fn>,
     options?: TransactionOptions,
   ): Promise<Result>
   /** Finds actors by their state: `await node.index(Ticket, 'mine').page({ prefix: [me] })`. */

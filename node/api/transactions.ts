@@ -34,8 +34,8 @@ export interface Transaction {
 export type TransactionWork<Result> = (tx: Transaction) => Result | Promise<Result>
 
 /** Makes a function without the parameter `tx` a type error, because its calls would be no part of the transaction. */
-export type TakingTx<Work> = Work &
-  (Work extends () => unknown
+export type TakingTx<Fn> = Fn &
+  (Fn extends () => unknown
     ? 'Write node.transaction(async (tx) => …), and take the references from tx.actor'
     : unknown)
 
