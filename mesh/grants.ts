@@ -151,6 +151,8 @@ export const GRANTS = {
     shape: HOSTS,
     claim: HOSTS,
     intents: HOSTS,
+    mark: HOSTS,
+    unmoved: HOSTS,
     consumer: HOSTS,
     cut: HOSTS,
 

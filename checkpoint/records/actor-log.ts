@@ -163,6 +163,8 @@ export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt' | 'cha
   /** The next owner starts the actor even if nothing is due, unless it was passivated. */
   readonly staysAwake?: boolean
   readonly onChange?: OnChange | undefined
+  /** Called before a record changes the state or the existence. The function that it returns is called after that. */
+  readonly observe?: (log: ActorLog) => (() => void) | undefined
   /** The ordinal of a journal. Without it, no record says where the last change was. */
   readonly ordinalOf?: (journal: LogKey) => number | undefined
   /** Asks for {@link ActorLog.take} soon. */
@@ -178,6 +180,8 @@ export type OnChange = (
 
 const NO_CHANGE: Change = { patches: NO_PATCH, call: undefined, taskQueue: [], method: '', key: undefined }
 const NOTHING = new Uint8Array()
+
+const isDeletion = ([kind]: TaskQueueChange): boolean => kind === 'deleted'
 
 export class ActorLog implements RecordSource {
   readonly calls: CallTable
@@ -206,6 +210,7 @@ export class ActorLog implements RecordSource {
     | 'mark'
     | 'slicing'
     | 'onChange'
+    | 'observe'
     | 'count'
     | 'staysAwake'
     | 'ordinalOf'
@@ -318,6 +323,10 @@ export class ActorLog implements RecordSource {
   /** The last record that has changed {@link absence} since the log was loaded; else 0. */
   get existenceChanged(): number {
     return this.#existenceChanged
+  }
+  /** Between {@link create} and its record. */
+  get isBeingCreated(): boolean {
+    return this.#existenceChanged > this.#sequence
   }
   get version(): number {
     return this.#version
@@ -433,10 +442,11 @@ export class ActorLog implements RecordSource {
     key?: SettledKey,
   ): void {
     const change = { patches: patches ?? NO_PATCH, call, taskQueue, method, key }
-    if (this.taskQueue.prepared !== undefined && taskQueue.every(([kind]) => kind !== 'resolved')) {
-      const isHarmless = patches === undefined && taskQueue.every(([kind]) => kind !== 'deleted')
-      invariant(isHarmless, '[prepared-state-stays]', this.#options.owner)
-    }
+    const { prepared } = this.taskQueue
+    const isChange = patches !== undefined || this.isBeingCreated || taskQueue.some(isDeletion)
+    if (prepared !== undefined && taskQueue.every(([kind]) => kind !== 'resolved'))
+      invariant(!isChange, '[prepared-state-stays]', this.#options.owner)
+    const observed = isChange ? this.#options.observe?.(this) : undefined
     this.wakeAt = undefined // [record-says-when-due]
     this.#copies.apply(
       change.patches,
@@ -454,7 +464,9 @@ export class ActorLog implements RecordSource {
     for (const each of taskQueue) this.taskQueue.apply(each)
     for (const [kind, detail] of taskQueue)
       if (kind === 'deleted') this.#setAbsence(this.#ending(before, detail))
-      else if (kind === 'prepared' && detail.movesRows) this.#changedAt = this.#sequence + 1 // [prepared-keys-hold-index]
+      // Indexes learn from the feed which rows are held, and when they are free again [prepared-keys-hold-index].
+      else if (kind === 'prepared' ? detail.moves : kind === 'resolved' && prepared?.moves)
+        this.#changedAt = this.#sequence + 1
     this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags: this.#tags() }, deferred)
     if (taskQueue[0]?.[0] !== 'delivered') this.#changed = this.#sequence
     if (call !== undefined) this.calls.settle(call, this.#sequence)
@@ -462,6 +474,7 @@ export class ActorLog implements RecordSource {
       this.keys ??= new KeyTable()
       this.keys.settle(key, this.#sequence)
     }
+    observed?.()
   }
 
   /**

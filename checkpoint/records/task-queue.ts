@@ -147,9 +147,20 @@ export interface PreparedEntry {
   readonly tasks: readonly TaskQueueChange[]
   /** For the history. */
   readonly method: string
-  /** It adds, changes or removes rows of an index. */
-  readonly movesRows: boolean
+  /** Undefined if the change moves no row of any index. */
+  readonly moves?: RowMoves | undefined
 }
+
+/** The sortable keys whose rows a change of one actor moves in one index. `updated`: only the value changes. */
+export type IndexMoves = readonly [
+  index: string,
+  definition: string,
+  addedOrRemoved: readonly string[],
+  updated: readonly string[],
+]
+
+/** In an index that is not listed with its definition, any row of the actor may move. */
+export type RowMoves = readonly IndexMoves[]
 
 /** A transaction that this actor has committed, and that its other participants may not have applied yet. */
 export interface Decision {
@@ -328,13 +339,14 @@ const call = [
   optional(count),
 ]
 const decision = [count, name, list(name), count]
+export const rowMoves = list(tuple<IndexMoves>(name, name, list(name), list(name)))
 const prepared = object<PreparedEntry>({
   attempt: name,
   primary: text<ActorKey>(),
   patches: optional(bytes),
   tasks: list((value) => taskQueueChange(value)),
   method: name,
-  movesRows: flag,
+  moves: optional(rowMoves),
 })
 export const taskQueueData = tuple<TaskQueueData>(
   number,

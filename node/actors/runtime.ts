@@ -288,6 +288,7 @@ export class Runtime {
       client: this.#client,
       target: (key) => this.#target(typeOfActor(key), nameOfActor(key)),
       waits: this.#waits,
+      validateRanges: (...ranges) => this.queries.ranges.validate(...ranges),
     })
     this.#subscriptions = new Subscriptions(services, () => this.#hosting.watches)
     this.kv = new KeyValue({

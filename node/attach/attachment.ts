@@ -81,7 +81,6 @@ export class Attachment {
         const invoke = queries.index(own, index, version)
         return selection ? invoke.select(selection, options) : invoke.status(options)
       },
-      changedRows: ({ type, index }) => queries.index(typeAt(runtime, type)[0], index).changedRows(),
       states: ({ type, names }, options) => {
         const [own, version] = typeAt(runtime, type, true)
         return queries.readStates(own, names, options, version)

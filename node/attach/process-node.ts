@@ -433,11 +433,6 @@ class ProcessNode {
       status: (options) => this.#either((peer) => at(peer).status(options), select(undefined, options)),
       watch: (selection, options) =>
         this.#reader(what, 'watch', options, (channel) => ({ ...named(channel), selection })),
-      changedRows: () => {
-        const peer = this.#peer()
-        if (peer !== undefined) return at(peer).changedRows()
-        return currentRun() && (this.#forward({ kind: 'changedRows', what, body: named }) as never)
-      },
     })
     return indexThrough(ref, OF_NODE)
   }) as IndexOf

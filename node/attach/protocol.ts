@@ -152,7 +152,6 @@ export interface Requests {
     never,
   ]
   readonly select: [Indexed & { readonly selection: Selection | undefined }, never]
-  readonly changedRows: [Indexed, never]
   readonly states: [{ readonly type: Queried; readonly names: readonly string[] }, never]
   /** The first change of a finite pass comes with the end of that pass. */
   readonly changes: [

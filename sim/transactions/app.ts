@@ -3,7 +3,7 @@
 
 import { Actor, type ActorClasses, type AnyRef } from '../../node/api/actor.ts'
 import { PublicError } from '../../node/api/errors.ts'
-import { unique } from '../../node/api/indexes.ts'
+import { index, unique } from '../../node/api/indexes.ts'
 
 /** What one transaction does. `tree`: each list calls the next one. `parallel`: the first calls all others at once. */
 export interface Plan {
@@ -118,6 +118,27 @@ export function typesOf(version: 0 | 1, isSlow: () => Promise<void>, hasClerk: b
     }
   }
 
+  /** Its number is the count of the tickets that its queue had before. So the numbers of a queue have no gaps and no repeats. */
+  class Ticket extends Actor<{ queue: string; number: number; side: number }> {
+    static readonly options = { transactions: ['draw'] }
+    static readonly indexes = {
+      number: index(({ queue, number }: Ticket['state']) => ({ key: [queue, number] })),
+      side: index(({ side }: Ticket['state']) => ({ key: [side] })),
+    }
+    override state = { queue: '', number: 0, side: 0 }
+
+    async draw(queue: string): Promise<void> {
+      if (this.state.queue !== '') return
+      const number = await this.context.index('Ticket', 'number').count({ prefix: [queue] })
+      await isSlow()
+      this.state = { queue, number, side: 0 }
+    }
+    /** A plain call, which moves a row from one range to another. */
+    turn(): void {
+      this.state.side = 1 - this.state.side
+    }
+  }
+
   /** A primary that only some releases have. */
   class Clerk extends Actor {
     static readonly options = { transactions: ['run'] }
@@ -146,5 +167,5 @@ export function typesOf(version: 0 | 1, isSlow: () => Promise<void>, hasClerk: b
     }
   }
 
-  return { List, Guest, View, ...(hasClerk && { Clerk }) }
+  return { List, Guest, Ticket, View, ...(hasClerk && { Clerk }) }
 }

@@ -382,6 +382,39 @@ describe('beside plain calls', () => {
     expect(await at.mesh.await(Promise.all([rival, marked]))).toEqual(['TAKEN', undefined])
   })
 
+  test.each([
+    ['commits', ['commit b', 'outcome a'], ['TAKEN', undefined, 'b']],
+    ['aborts', ['validate c', 'abort b', 'outcome a'], [undefined, 'b', 'rival']],
+  ])(
+    '[prepared-keys-hold-index]: an open commit holds only its own keys, until it %s',
+    async (_, held, end) => {
+      const at = await stage()
+      const holderOf = async (label: string) => (await at.app.index(Purse, 'label').get(label))?.name
+      await at.mesh.await(Promise.all([at.purse('b').mark('old'), at.purse('idle').mark('idle')]))
+      let attempts = 0
+      const relabel = async (self: Purse): Promise<void> => {
+        if (attempts++ === 0) await Promise.all([self.purse('b').mark('new'), self.purse('c').coins()])
+      }
+      at.hold(...held)
+      const relabelled = at.purse('a').run(script(relabel))
+      await at.arrival(held[0]!)
+      const waiting = [code(at.purse('rival').mark('new')), holderOf('old')]
+      const early = watch(Promise.race(waiting))
+      const readFeed = async (): Promise<void> => {
+        for await (const { state } of at.mesh.node('c').runtime.queries.changes(Purse, { follow: false }))
+          expect(state).not.toMatchObject({ label: 'new' })
+      }
+      await at.mesh.await(Promise.all([at.purse('other').mark('other'), readFeed()]), 1500)
+      expect(await at.mesh.await(holderOf('idle'), 1500)).toBe('idle')
+      await at.mesh.clock.run(6000)
+      expect(early.settled).toBe(false)
+      at.pass()
+      await at.mesh.await(relabelled)
+      const outcomes = [...(await at.mesh.await(Promise.all(waiting))), await at.mesh.await(holderOf('new'))]
+      expect(outcomes).toEqual(end)
+    },
+  )
+
   test('[attempts-keep-order]: a root does not hold back the call for which its obstacle waits', async () => {
     const at = await stage()
     const callBack = script((b) => at.sleep(50).then(() => b.purse('a').put(1)))

@@ -18,6 +18,7 @@ type Lists = ReadonlyMap<string, readonly string[]>
 const LISTS = ['a', 'b', 'c', 'd']
 const GUESTS = ['u', 'v', 'w', 'x']
 const SEATS = ['1', '2']
+const QUEUES = ['p', 'q']
 const CLIENTS = 4
 const OPERATIONS_PER_CLIENT = 6
 const END_MS = 240_000
@@ -84,7 +85,11 @@ class TransactionsRun extends AppRun {
     await Promise.all(SEATS.map((seat, n) => this.call('Guest', GUESTS[n]!, 'sit', seat)))
     // Every moment that may be restored has to come after the seats, also by a clock that is ahead.
     if (this.archive) await this.pause(3 * SKEW_MS)
-    const working = Promise.all([this.#passSeats(), ...Array.from({ length: CLIENTS }, () => this.#work())])
+    const working = Promise.all([
+      this.#passSeats(),
+      this.#drawTickets(),
+      ...Array.from({ length: CLIENTS }, () => this.#work()),
+    ])
     const backup = !this.archive && this.random() < 0.3 ? this.#backUpSoon() : undefined
     void this.ask(this.#view)
     await Promise.all([this.#strike(), this.#takeArchiveAway(), working.finally(() => this.#endWork())])
@@ -129,6 +134,7 @@ class TransactionsRun extends AppRun {
     const lists = await this.#delivered([])
     this.#wrong.push(...notAtomic(asRestored, lists).map((text) => `after the restore, ${text}`))
     await this.ask(this.#countSeats)
+    await this.#checkTickets()
     return lists
   }
 
@@ -289,10 +295,58 @@ class TransactionsRun extends AppRun {
       if ((await unless('TAKEN', runtime.call('Guest', 'intruder', 'sit', [seat]))) !== undefined)
         this.#wrong.push(`an intruder has got seat ${seat}`)
     }
-    const repeat = async (request: (runtime: Runtime) => Promise<unknown>, times: number): Promise<void> => {
-      for (let n = 0; n < times; n++) await this.pause(random() * 150).then(() => this.ask(request))
+    await Promise.all([
+      this.#repeat(pass, 6),
+      this.#repeat(pass, 4),
+      this.#repeat(intrude, 4),
+      this.#repeat(this.#countSeats, 2),
+    ])
+  }
+
+  async #repeat(request: (runtime: Runtime) => Promise<unknown>, times: number): Promise<void> {
+    for (let n = 0; n < times; n++) await this.pause(this.random() * 150).then(() => this.ask(request))
+  }
+
+  /** Transactions that count and insert, with no actor in common. Meanwhile, others count a row that plain calls keep moving. */
+  async #drawTickets(): Promise<void> {
+    const { random } = this
+    const draw = (runtime: Runtime): Promise<unknown> => {
+      const [queue, name] = [pick(random, QUEUES), `t${this.#ticks++}`]
+      const drawTwo = async (tx: Transaction): Promise<void> => {
+        for (const each of [`${name}a`, `${name}b`]) await tx.call('Ticket', each, 'draw', [queue])
+      }
+      this.count('count and insert')
+      return this.#checked(
+        random() < 0.5 ? runtime.call('Ticket', name, 'draw', [queue]) : runtime.transactions.run(drawTwo),
+      )
     }
-    await Promise.all([repeat(pass, 6), repeat(pass, 4), repeat(intrude, 4), repeat(this.#countSeats, 2)])
+    const countSides = async (runtime: Runtime): Promise<void> => {
+      const count = async (tx: Transaction): Promise<readonly number[]> => {
+        const sides = tx.index('Ticket', 'side')
+        const first = await sides.count({ prefix: [0] })
+        await this.pause(random() * 100)
+        return [first, await sides.count({ prefix: [1] }), await tx.index('Ticket', 'number').count()]
+      }
+      const [first, second, all] = await this.#checked(runtime.transactions.run(count))
+      if (first! + second! !== all)
+        this.#wrong.push(`of ${all} tickets, the sides had ${first} and ${second}`)
+    }
+    const turn = (runtime: Runtime) => runtime.call('Ticket', 'turning', 'turn', [])
+    await Promise.all([
+      ...[draw, draw, draw, countSides].map((each) => this.#repeat(each, 2)),
+      this.#repeat(turn, 6),
+    ])
+  }
+
+  /** In a transaction, because a draw whose answer was lost may still commit. */
+  async #checkTickets(): Promise<void> {
+    const read = (tx: Transaction) =>
+      tx.index('Ticket', 'number').page({ prefixes: QUEUES.map((queue) => [queue]), limit: 1000 })
+    const { rows } = await this.ask((runtime) => runtime.transactions.run(read))
+    const keys = rows.map(({ key }) => key as readonly [string, number])
+    for (const [queue, its] of Map.groupBy(keys, ([each]) => each))
+      if (its.some(([, number], n) => number !== n))
+        this.#wrong.push(`the tickets of queue ${queue} have the numbers ${its.map(([, number]) => number)}`)
   }
 
   readonly #countSeats = async (runtime: Runtime): Promise<void> => {
@@ -354,6 +408,7 @@ class TransactionsRun extends AppRun {
     for (const each of this.#promised) each.outcome = 'committed'
     this.#wrong.push(...anomalies(this.#operations, new Map([...lists].filter(([name]) => name !== TOLD))))
     await this.ask(this.#countSeats)
+    await this.#checkTickets()
     const { rows } = await this.ask((runtime) => runtime.index('Guest', 'seat').page())
     if (rows.map(({ key }) => key).join() !== SEATS.join())
       this.#wrong.push(`the index has ${JSON.stringify(rows)}`)

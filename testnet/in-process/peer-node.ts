@@ -129,7 +129,6 @@ export class PeerNode extends BaseNode implements MeshNode {
           return {
             select,
             status,
-            changedRows: () => invoke.changedRows?.(),
             watch: (...watched) => drivenWatch(wait, invoke.watch(...watched)),
           }
         },

@@ -266,6 +266,7 @@ export class ActivationLog {
       count: (change, log) => services.reports.count(entry, change, log),
       staysAwake: this.#init.staysAwake,
       onChange: services.onChange,
+      observe: (log) => services.indexing.ranges.observe(entry.key, log),
     })
   }
 

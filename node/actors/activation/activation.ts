@@ -8,6 +8,7 @@ import { invariant } from '../../../mesh/invariant.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
+import { within } from '../../ports/timing.ts'
 import { killedForGood } from '../call/call-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
 import { deliverLastSends } from '../task-queue/last-sends.ts'
@@ -264,11 +265,17 @@ export class Activation {
     return promise
   }
 
-  /** Loads the log, and resolves when it has no prepared transaction, or cannot be read. Rejects if the actor leaves. */
-  async resolved(): Promise<void> {
+  /**
+   * Loads the log, and resolves when it has no prepared transaction, or cannot be read, or has waited `patienceMs` for the
+   * outcome. Rejects if the actor leaves.
+   */
+  async resolved(patienceMs?: number): Promise<void> {
     if (this.#life.phase === 'asleep') this.#send('call')
     if (!this.log.isLoaded) await this.log.unreadable()
-    await this.#outcomes.resolved()
+    const resolved = this.#outcomes.resolved()
+    await (patienceMs === undefined
+      ? resolved
+      : within(this.#init.services.clock, resolved, patienceMs, undefined))
   }
 
   /** Whether the actor may be passivated. `isUrgent`: memory is short, so its idle timeout need not have passed. */

@@ -13,6 +13,7 @@ import { isEnding, isTaken } from '../../../checkpoint/records/records.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { BadInputError, MeshError } from '../../api/errors.ts'
 import { noSuchActor, wasStopped } from '../call/call-errors.ts'
+import { ANY_ROW } from '../call/selection.ts'
 import type { Stored } from '../execute/migration.ts'
 import { type Answer, refusal } from '../messages/frames.ts'
 import { DELETE, IMPORT, RESTART } from '../type/reserved.ts'
@@ -137,7 +138,10 @@ function replace(job: Job, { log, services }: Parts, replacement: Replacement, p
   const target = log.living ?? log.begin(log.fresh(log.nextEntry(), stored, patches.length))
   // Only a snapshot has a version, fields and arguments. It is written together with the call, as one record.
   const shapeOf = ({ version, fields, init }: Stored) => [version, fields, init]
-  if (!isDeepStrictEqual(shapeOf(stored), shapeOf(target))) target.migrate(stored)
+  if (!isDeepStrictEqual(shapeOf(stored), shapeOf(target))) {
+    services.indexing.ranges.add(entry.key, ANY_ROW)
+    target.migrate(stored)
+  }
   if (target.absence === 'provisional') target.create()
   const changes = [
     ...withAlarms(target.taskQueue, replacement),

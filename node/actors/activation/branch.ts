@@ -10,7 +10,7 @@
 //   does when its coordinator is gone, or has forgotten it, or has been silent for too long.
 // - [prepared-never-expires] A prepared branch ends only as its primary says.
 
-import { encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { encode } from '../../../checkpoint/records/codec.ts'
 import type { PreparedEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
@@ -38,13 +38,12 @@ import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { CONFLICT, type Failure, fatal, TransactionCalls } from '../transaction/calls.ts'
 import { OF_APP } from '../transaction/coordinator.ts'
 import {
-  ATTEMPT_MS,
   aborted,
   cannotTakePart,
   HELD_PER_CHANGE,
   hostIsFull,
+  LEASE_MS,
   NESTED_SHARE,
-  VOTING_MS,
 } from '../transaction/limits.ts'
 import { isStandIn } from '../type/actor-entry.ts'
 import { CREATE, DELETE, LOCK } from '../type/reserved.ts'
@@ -58,8 +57,6 @@ import type { EndClaim } from './services.ts'
 import { endOf, optionsOfAdminCall } from './system-calls.ts'
 import { Tentative } from './tentative.ts'
 
-/** No attempt needs a lock for longer. */
-const LEASE_MS = ATTEMPT_MS + VOTING_MS
 /** Most branches are over before they first ask their coordinator. */
 const ASK_FIRST_MS = 100
 const ASK_MOST_MS = 500
@@ -103,6 +100,8 @@ export class Branch {
   #endClaim: EndClaim | undefined
   #timer: { cancel(): void } | undefined
   #stopWaiting: (() => void) | undefined
+  /** Settles `isAborted` of the prepared moves. */
+  #tellAborted: ((isAborted: boolean) => void) | undefined
 
   /** `frame`: its first call. `waits`: those of the coordinator, if this actor is the root. */
   constructor(parts: BranchParts, attempt: Attempt, frame: CallFrame, waits?: Waits) {
@@ -309,7 +308,7 @@ export class Branch {
 
   /** Answers a step of this branch's attempt. */
   vote(step: Step): Vote | Promise<Vote> {
-    if (step.kind === 'rows') return { ...YES, rows: encodeUser(this.#rows(step.index), 'rows') }
+    if (step.kind === 'rows') return { ...YES, rows: this.#rows(step.index) }
     if (!('token' in step) || !this.fits(step)) return NO
     if (step.kind === 'claim') {
       this.#claiming ??= this.#claim(step.partners)
@@ -323,7 +322,7 @@ export class Branch {
     return proof.then(() => YES)
   }
 
-  #rows(index: string): unknown {
+  #rows(index: string): Uint8Array | undefined {
     const draft = this.#writer && this.#runs.get(this.#writer)?.draft
     return this.changes.rows(
       index,
@@ -357,16 +356,21 @@ export class Branch {
 
   #prepare(primary: ActorKey): void {
     if (this.#phase === 'prepared') return
-    const { entry, log, delegate } = this.#parts
-    const { method, movesRows } = this.changes
+    const { entry, log, delegate, services } = this.#parts
+    const { method, moves } = this.changes
     // The entry of a primary is never applied. It only makes indexes wait [lock-orders-queries].
     const { patches, tasks } = primary === entry.key ? { patches: undefined, tasks: [] } : this.changes
     this.beginVoting()
     this.#phase = 'prepared'
     this.#turn.lock = { ...this.#turn.lock, primary }
     this.#timer?.cancel() // [prepared-never-expires]
-    const prepared: PreparedEntry = { attempt: this.name, primary, patches, tasks, method, movesRows }
+    const prepared: PreparedEntry = { attempt: this.name, primary, patches, tasks, method, moves }
     log.commit(undefined, undefined, [['prepared', prepared]], false, '#transaction prepare')
+    if (moves !== undefined) {
+      const { promise: isAborted, resolve } = Promise.withResolvers<boolean>()
+      this.#tellAborted = resolve
+      services.indexing.ranges.add(entry.key, moves, { attempt: this.attempt, isAborted })
+    }
     delegate.preparedChanged()
   }
 
@@ -380,6 +384,7 @@ export class Branch {
     const isOfRoot = this.attempt.root === this.#parts.entry.key
     if (log.absence === 'provisional' && log.taskQueue.callCount === 0 && !isOfRoot)
       execution.recordOwn(undefined, endOf(log), '#transaction abort')
+    this.#tellAborted?.(true)
     this.end(false)
   }
 
@@ -398,6 +403,7 @@ export class Branch {
     this.#phase = 'ended'
     this.#timer?.cancel()
     this.#stopWaiting?.()
+    this.#tellAborted?.(false)
     this.#endClaim?.(log) // [intent-outlasts-write]
     for (const [job, calls] of this.#runs) {
       calls.isCommitted = isCommitted

@@ -83,8 +83,6 @@ export interface IndexKeys {
   readonly added: readonly string[]
   readonly isChanged: boolean
   readonly wasUnfit: boolean
-  /** Also true if only a value has changed. Only with `needsAll`. */
-  readonly movesRows: boolean
 }
 
 export const addedIn = (keys: readonly IndexKeys[]): readonly AddedKeys[] =>
@@ -92,23 +90,19 @@ export const addedIn = (keys: readonly IndexKeys[]): readonly AddedKeys[] =>
     added.length === 0 || !index.isUnique ? [] : { index, keys: added, isRepair: wasUnfit },
   )
 
-const areEqual = (a: Entries, b: Entries): boolean => Buffer.compare(encodeEntries(a), encodeEntries(b)) === 0
-
 interface Comparison {
   readonly work: ProposedChange['work']
   readonly mayStayUnfit?: boolean
-  /** Otherwise, indexes that are not unique may be left out. */
-  readonly needsAll?: boolean
   /** The indexes in it are known not to change, and are left out. The others are added to it if they have many entries. */
   readonly kept?: KeptEntries
 }
 
-/** An undefined state: the actor does not exist. Throws BadInputError. */
+/** Indexes that are not unique may be left out. An undefined state: the actor does not exist. Throws BadInputError. */
 export function keysOf(
   { info, entry, services }: Parts,
   before: object | 'unreadable' | undefined,
   after: object | undefined,
-  { work, mayStayUnfit, needsAll, kept }: Comparison,
+  { work, mayStayUnfit, kept }: Comparison,
 ): readonly IndexKeys[] {
   const name = nameOfActor(entry.key)
   const origin = { actor: entry.key, method: work.method, args: work.args }
@@ -125,7 +119,7 @@ export function keysOf(
   const made = info.indexes.filter((index) => !kept?.has(index)).map(make)
   const isFit = made.every(({ has }) => has instanceof Map)
   const compared = made
-    .filter(({ index }) => index.isUnique || needsAll || !isFit)
+    .filter(({ index }) => index.isUnique || !isFit)
     .map(({ index, has }) => {
       const had = before === 'unreadable' ? before : entriesOf(index, before)
       return { index, has, had, wasUnfit: !(had instanceof Map) }
@@ -137,7 +131,6 @@ export function keysOf(
     const all = [...has.keys()]
     const added = all.filter((key) => !(had instanceof Map && had.has(key))) // [claim-added-keys]
     const isChanged = added.length > 0 || !(had instanceof Map && had.size === all.length)
-    const movesRows = needsAll === true && (isChanged || (had instanceof Map && !areEqual(had, has)))
-    return { index, all, added, isChanged, wasUnfit, movesRows }
+    return { index, all, added, isChanged, wasUnfit }
   })
 }

@@ -11,8 +11,6 @@
 //   older registry may be from before the owner that has committed.
 // - [decision-stays-until-applied] A decision is forgotten only when all participants have applied it durably. Until then,
 //   its call is not answered, and its actor neither sleeps nor gets a tombstone.
-// - [prepared-keys-hold-index] Indexes and feeds wait for a prepared actor that changes rows of an index. So a claim needs no
-//   intent that could outlast a crash, and a live query sees no half of a transaction.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'

@@ -1,7 +1,8 @@
 // Everything that the actors of one boot share.
 
-import type { ActorLog, OnChange, Slicing } from '../../../checkpoint/records/actor-log.ts'
+import type { ActorLog, ActorLogOptions, OnChange, Slicing } from '../../../checkpoint/records/actor-log.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { RowMoves } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { RuntimeLimits } from '../../limits/runtime-limits.ts'
@@ -11,6 +12,7 @@ import type { Waits } from '../call/waits.ts'
 import type { Context } from '../execute/context.ts'
 import type { OpenExecutor } from '../execute/executor.ts'
 import type { Shapes } from '../execute/shapes.ts'
+import type { Attempt } from '../messages/transaction-frames.ts'
 import type { JournalReader } from '../storage/read/journal-reader.ts'
 import type { RestoredFrom } from '../storage/read/restore.ts'
 import type { JournalWriter } from '../storage/write/journal-writer.ts'
@@ -54,6 +56,24 @@ export type EndClaim = (log: ActorLog | undefined) => void
 export interface Indexing {
   /** Resolves when no other actor has the keys, or can get them before the claim ends. */
   claim(actor: ActorKey, added: readonly AddedKeys[], claimant: Claimant): Promise<EndClaim>
+  /** The moves between two states of the actor, or undefined if there are none. An undefined state: it does not exist. */
+  moves(actor: ActorKey, before: object | undefined, after: object | undefined): RowMoves | undefined
+  readonly ranges: MoveLogs
+}
+
+/** A change that an attempt has prepared. */
+export interface PreparedBy {
+  readonly attempt: Attempt
+  /** Resolves with false if the outcome will not be known here. */
+  readonly isAborted: Promise<boolean>
+}
+
+/** Tells the transactions that have read a range of the changes at this host (../query/range-reads.ts). */
+export interface MoveLogs {
+  /** See {@link ActorLogOptions.observe}. */
+  observe(actor: ActorKey, log: ActorLog): (() => void) | undefined
+  /** For moves that `observe` does not find: those of a prepared entry, and of a state that is replaced as a whole. */
+  add(actor: ActorKey, moves: RowMoves, prepared?: PreparedBy): void
 }
 
 export interface HostServices {

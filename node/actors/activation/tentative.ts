@@ -3,13 +3,13 @@
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import { patched } from '../../../checkpoint/records/patches.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
-import { TaskQueue, type TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { type RowMoves, TaskQueue, type TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'
-import type { IndexRow } from '../../api/indexes.ts'
+import { IndexNotReadyError } from '../../api/errors.ts'
 import { currentScope } from '../call/scope.ts'
 import { difference, encodePatch } from '../execute/diff.ts'
 import { type Version, versionOf } from '../execute/executor.ts'
-import { entriesIn, stateAfter } from '../execute/index-entries.ts'
+import { encodeEntries, entriesIn, stateAfter } from '../execute/index-entries.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { changesTooMuch, MOST_CHANGE_BYTES } from '../transaction/limits.ts'
 import { shrinks } from './full-disk.ts'
@@ -25,14 +25,14 @@ export class Tentative {
   readonly tasks: TaskQueueChange[] = []
   /** Those in unique indexes, as of the last change. */
   keys: readonly IndexKeys[] = []
-  /** Whether a call has changed the keys in a unique index, and any row of any index. Both stay true if a later call undoes that. */
+  /** Whether a call has changed the keys in a unique index. It stays true if a later call undoes that. */
   changesKeys = false
-  movesRows = false
   readonly #parts: ActorParts
   readonly #patches: Uint8Array[] = []
   #bytes = 0
   /** Shares all that is unchanged with the actor's state. It is made only for a second call, which most never get. */
   #fork: { readonly state: object; readonly patches: number } | undefined
+  #moves: { readonly value: RowMoves | undefined } | undefined
 
   constructor(parts: ActorParts) {
     this.#parts = parts
@@ -78,6 +78,29 @@ export class Tentative {
     return patch && encodePatch(state, patch)
   }
 
+  /** The rows that all changes together move. Ask for them only after the last change. */
+  get moves(): RowMoves | undefined {
+    const { entry, log, services } = this.#parts
+    if (this.#patches.length === 0 && this.exists === !log.absence) return undefined
+    this.#moves ??= {
+      value: services.indexing.moves(
+        entry.key,
+        log.absence ? undefined : log.state,
+        this.exists ? this.#view : undefined,
+      ),
+    }
+    return this.#moves.value
+  }
+
+  /** The state after all changes, without the copies that a fork would make for the only one. */
+  get #view(): object {
+    const { log, services } = this.#parts
+    const [patch, ...more] = this.#patches
+    return more.length > 0
+      ? this.#state
+      : stateAfter(log.state, patch && decodePatch(patch, services.makeRef))
+  }
+
   /** Adds the change of a call that has returned. Throws, and adds nothing, if it is too large or an index refuses it. */
   add(
     call: Pick<CallFrame, 'method' | 'args' | 'id'>,
@@ -93,10 +116,8 @@ export class Tentative {
       const before = log.absence ? undefined : log.state
       const keys = keysOf(this.#parts, before, isDeleted ? undefined : after, {
         work: blamedFor(call),
-        needsAll: true,
       })
       this.keys = keys.filter(({ index }) => index.isUnique)
-      this.movesRows ||= keys.some(({ movesRows }) => movesRows)
       this.changesKeys ||= this.keys.some(({ isChanged }) => isChanged)
     }
     this.#bytes = bytes
@@ -115,17 +136,21 @@ export class Tentative {
       throw quota.error()
   }
 
-  /** The actor's rows in that index. `running`: the state of a method that has not returned yet. */
-  rows(index: string, running: object | undefined): readonly IndexRow[] {
+  /**
+   * The actor's encoded entries in that index, or undefined if it keeps the stored ones. `running`: the state of a method that has
+   * not returned yet. Throws IndexNotReadyError.
+   */
+  rows(index: string, running: object | undefined): Uint8Array | undefined {
     const { entry, info, services } = this.#parts
-    const name = nameOfActor(entry.key)
     const declared = info.indexes.find((each) => each.name === index)
+    if (!running && !this.exists) return encodeEntries(new Map())
+    if (declared === undefined && (running || this.writes > 0))
+      throw new IndexNotReadyError(
+        `the transaction reads ${info.name}.indexes.${index}, and changes ${entry.key}, whose host lacks that index. Try it again when the deployment has reached all hosts`,
+      )
     const origin = currentScope()?.origin ?? { actor: entry.key, method: this.method }
     const by = { origin, strayed: (error: unknown) => services.strayed(entry, error) }
-    const entries =
-      declared && (running || this.exists) && entriesIn(declared, running ?? this.#state, name, by)
-    return entries instanceof Map
-      ? Array.from(entries.values(), ([key, value]) => ({ name, key, value }))
-      : []
+    const entries = declared && entriesIn(declared, running ?? this.#state, nameOfActor(entry.key), by)
+    return entries instanceof Map ? encodeEntries(entries) : undefined
   }
 }

@@ -117,7 +117,9 @@ export class Transactions {
       seed: () => seedOf(frame),
       waits: services.waits(entry.key),
     })
-    for (const each of report(decode(frame.args)).participants) calls.add(each)
+    const { participants, ranges = [] } = report(decode(frame.args))
+    for (const each of participants) calls.add(each)
+    for (const each of ranges) calls.addRange(each)
     const failure = await this.#commit(job, branch, calls, encode(undefined))
     if (failure === undefined) return
     calls.fail(failure)
@@ -136,7 +138,8 @@ export class Transactions {
     } catch (error) {
       return voting.refuse(error)
     }
-    const failure = await voting.prepare(branch.changes.movesRows)
+    const movesRows = branch.changes.moves !== undefined
+    const failure = await voting.prepare(movesRows)
     if (failure !== undefined || branch.isOver) {
       voting.abort()
       return failure ?? CONFLICT
@@ -150,7 +153,7 @@ export class Transactions {
     if (log.taskQueue.prepared) decision.push(['resolved'])
     // [decision-is-one-record]
     execution.conclude(job, { result, patches, left: true }, [...decision, ...tasks], method)
-    if (branch.changes.movesRows) await services.commits.deciding(log.whenDurable(log.sequence)) // [lock-orders-queries]
+    if (movesRows) await services.commits.deciding(log.whenDurable(log.sequence)) // [lock-orders-queries]
     branch.end(true)
     return undefined
   }

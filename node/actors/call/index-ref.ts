@@ -10,7 +10,6 @@ import type {
   IndexQuery,
   IndexRange,
   IndexRef,
-  IndexRow,
   IndexStatus,
   KeyPart,
   QueryOptions,
@@ -29,7 +28,7 @@ import { BEYOND, type PartType, partsOf, sortable, spanOf, typeOfPart } from '..
 import type { ActorTypes } from '../type/known-types.ts'
 import { refuseReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { earlier, later, textOfRow } from './selection.ts'
+import { earlier, later } from './selection.ts'
 import { checkType, makeTarget } from './target.ts'
 
 const DEFAULT_ROWS = 100
@@ -89,8 +88,6 @@ export interface InvokeIndex {
   select(selection: Selection, options: QueryOptions): Promise<unknown>
   watch(selection: Selection, options: QueryOptions): Watch<unknown>
   status(options: QueryOptions): Promise<IndexStatus>
-  /** In a transaction: the rows of the actors that it has changed, by their names. */
-  changedRows?(): Promise<ReadonlyMap<string, readonly IndexRow[]>> | undefined
 }
 
 export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): IndexRef {
@@ -100,11 +97,8 @@ export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): I
     get: async (key) => {
       const prefix = partsOf(key) as readonly KeyPart[]
       if (prefix.length === 0) throw new BadInputError('get needs a key, and the list is empty')
-      const changed = invoke.changedRows?.()
-      const own = changed && (await changed)
       // With a second row, the replica notices a unique value that is just changing hands.
-      const { rows } = await page({ prefix, limit: 2 + (own?.size ?? 0) })
-      return own?.size ? firstAmong(rows, own, prefix) : rows[0]
+      return (await page({ prefix, limit: 2 })).rows[0]
     },
     count: async (range = {}) => (await invoke.select(countOf(range), options)) as number,
     counts: async (query = {}) => (await invoke.select(countsOf(query), options)) as CountsPage,
@@ -123,19 +117,6 @@ export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): I
       return makeIndexRef(invoke, { ...options, ...more })
     },
   }
-}
-
-/** The first row with that prefix, if some actors have other rows than the stored ones. */
-function firstAmong(
-  stored: readonly IndexRow[],
-  changed: ReadonlyMap<string, readonly IndexRow[]>,
-  prefix: readonly KeyPart[],
-): IndexRow | undefined {
-  const own = [...changed.values()]
-    .flat()
-    .filter((row) => textOfRow(row).startsWith(sortable(prefix, 'the key')))
-  const all = [...stored.filter(({ name }) => !changed.has(name)), ...own]
-  return all.sort((a, b) => (textOfRow(a) < textOfRow(b) ? -1 : 1))[0]
 }
 
 type Range = Pick<Selection, 'prefixes' | 'from' | 'to' | 'types'>

@@ -12,7 +12,6 @@ import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import { MeshUnavailableError, StateError } from '../../api/errors.ts'
-import type { IndexRow } from '../../api/indexes.ts'
 import {
   type AlarmsView,
   type Origin,
@@ -27,9 +26,9 @@ import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { RunSpan } from '../../ports/tracing.ts'
 import type { FlowRequest } from '../messages/flow-requests.ts'
 import type { Answer } from '../messages/frames.ts'
-import type { Selection } from '../messages/query-requests.ts'
+import type { OwnRows, Selection } from '../messages/query-requests.ts'
 import { toFrame } from '../messages/remote-error.ts'
-import type { Attempt } from '../messages/transaction-frames.ts'
+import type { Attempt, RangeRead } from '../messages/transaction-frames.ts'
 import type { Query } from '../messages/watch-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Bypass } from './bypass.ts'
@@ -114,8 +113,10 @@ export interface InTransaction {
   join(call: NestedCall): JoinedCall
   /** The time of this query counts as waiting, and not as that of slow code. */
   waitFor<Result>(query: Promise<Result>): Promise<Result>
-  /** The rows in that index of the actors that the transaction has changed, by their names. */
-  changedRows(type: string, index: string): Promise<ReadonlyMap<string, readonly IndexRow[]>>
+  /** The rows in that index of the actors that the transaction has changed. */
+  changedRows(type: string, index: string): Promise<readonly OwnRows[]>
+  /** The commit checks that no other call has moved a row in that range. */
+  addRange(read: RangeRead): void
 }
 
 /** Answers the calls and queries of a watched method, with encoded results, and runs it again when they change (watch/reading.ts). */

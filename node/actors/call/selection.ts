@@ -9,8 +9,9 @@
 //
 // One actor can have the same rest under two prefixes, as an article has under two tags. Then the prefixes decide.
 
+import type { RowMoves } from '../../../checkpoint/records/task-queue.ts'
 import type { IndexRow } from '../../api/indexes.ts'
-import type { Position, Selection } from '../messages/query-requests.ts'
+import type { Position, ReadRange, Selection } from '../messages/query-requests.ts'
 import { END, patternOf, sortable } from '../type/index-keys.ts'
 
 /** The rests with `from` ≤ rest < `to`. */
@@ -58,4 +59,28 @@ export function placeIn(selection: Selection, row: Pick<IndexRow, 'key' | 'name'
   if (prefix === undefined) return undefined
   const rest = text.slice(prefix.length)
   return hasRest(selection, prefix, rest) ? textOfPosition([rest, prefix]) : undefined
+}
+
+/** The part of a selection on which its result depends. `next`: where its page has ended, if more rows follow. */
+export function coveredBy(selection: Selection, next: Position | undefined): Selection {
+  if (next === undefined) return selection
+  const { from, to, reverse } = selection
+  return reverse
+    ? { ...selection, from: later(from, next[0]) }
+    : { ...selection, to: earlier(to, next[0] + END) }
+}
+
+/** Lists no index, and so may move any row. */
+export const ANY_ROW: RowMoves = []
+
+/** Whether these moves of the actor with that name may change what was read of the range. */
+export function affects(moves: RowMoves, name: string, { index, definition, selection }: ReadRange): boolean {
+  const listed = moves.find((each) => each[0] === index && each[1] === (definition ?? each[1]))
+  if (listed === undefined) return true
+  const [, , addedOrRemoved, updated] = listed
+  const keys = selection.kind === 'page' ? [...addedOrRemoved, ...updated] : addedOrRemoved
+  return keys.some((key) => {
+    const prefix = selection.prefixes.find((each) => key.startsWith(each))
+    return prefix !== undefined && hasRest(selection, prefix, key.slice(prefix.length) + END + name)
+  })
 }

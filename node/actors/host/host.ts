@@ -317,25 +317,28 @@ export class Host {
 
   /**
    * Like {@link withResident}, but after the outcome of a transaction that the actor has prepared, if that `counts`. Only
-   * an actor that was busy at its last owner is loaded to find that out.
+   * an actor that was busy at its last owner is loaded to find that out. After `patienceMs`, the work gets the prepared actor.
    */
   async withResolved<Result>(
     key: ActorKey,
     counts: (prepared: PreparedEntry) => boolean,
     work: (resident: Resident) => Result | Promise<Result>,
+    patienceMs?: number,
   ): Promise<Result> {
+    const { clock } = this.#init
     const again = Symbol('again')
+    const until = patienceMs === undefined ? undefined : clock.now() + patienceMs
     for (let mayLoad = true; ; mayLoad = false) {
       const result = await this.#residents.with<Result | typeof again>(key, (resident) => {
         const { activation, newest, shard } = resident
         const prepared = activation?.log.now?.taskQueue.prepared
         const isUnknown = !activation?.log.isLoaded && newest !== undefined && newest.wakeAt === undefined
-        if (prepared ? !counts(prepared) : !(isUnknown && mayLoad)) return work(resident)
-        if (!this.#residents.isOpen(shard)) throw new MeshUnavailableError(`${key} is moving`)
-        return this.#residents
-          .activationOf(resident)
-          .resolved()
-          .then(() => again)
+        const leftMs = until === undefined ? undefined : Math.max(0, until - clock.now())
+        if (prepared ? !counts(prepared) || leftMs === 0 : !(isUnknown && mayLoad)) return work(resident)
+        // A move waits for a prepared actor, so the indexes must not wait for that move.
+        const isStaying = this.#residents.isOpen(shard) || (prepared && leftMs !== undefined)
+        if (!isStaying) throw new MeshUnavailableError(`${key} is moving`)
+        return (activation ?? this.#residents.activationOf(resident)).resolved(leftMs).then(() => again)
       })
       if (result !== again) return result
     }

@@ -199,6 +199,17 @@ export interface Selection {
   readonly limit: number
 }
 
+/** An actor that the asker's transaction has changed, with the encoded entries that it has there. */
+export type OwnRows = readonly [name: string, entries: Uint8Array]
+
+/** What a query has if it is a part of a transaction. */
+export interface OfTransaction {
+  /** All rows have to be from this definition. Default: the replica's. */
+  readonly definition?: string | undefined
+  /** These count in place of the stored rows of their actors. */
+  readonly own: readonly OwnRows[]
+}
+
 export interface QueryRequest {
   readonly type: string
   readonly index: string
@@ -206,6 +217,7 @@ export interface QueryRequest {
   readonly kept?: readonly string[] | undefined
   /** Without it, and without names, only the status is wanted. */
   readonly selection?: Selection | undefined
+  readonly transaction?: OfTransaction | undefined
   /** The answer waits until its result has another digest than `seen`, or the same watch asks again. */
   readonly watch?: { readonly id: string; readonly seen: string } | undefined
   /** The rows are wanted as they were before the transactions from this stamp on (watch/cuts.ts). */
@@ -223,6 +235,8 @@ export interface QueryAnswer extends IndexStatus {
   readonly kept?: readonly (KeptRows | null)[]
   /** With a page: the names of its order, for its cursor. */
   readonly orders?: readonly number[]
+  /** With a page that has not reached the end of its selection: the position of its last row. */
+  readonly next?: Position | undefined
   /** This replica may have other keys than that of the page before had. */
   readonly isReordered?: boolean
   /** The result is left out, because the watch has it already. */
@@ -243,25 +257,37 @@ export const position = tuple<Position>(bound, bound)
 const MOST_PARTS = 1000
 const namesByKey = list(tuple<NamesByKey[number]>(bound, list(text())))
 
+const selection = object<Selection>({
+  states: optional(flag),
+  kind: oneOf('page', 'count', 'counts', 'groups'),
+  prefixes: list(bound, MOST_PREFIXES),
+  from: bound,
+  to: bound,
+  types: optional(list(name, MOST_PARTS)),
+  reverse: flag,
+  after: optional(position),
+  orders: optional(orderNames),
+  limit: count,
+})
+
+/** The rows that a query has depended on. Without `definition`, the asker's class lacks the index. */
+export interface ReadRange {
+  readonly index: string
+  readonly definition?: string | undefined
+  readonly selection: Selection
+}
+
+export const readRange = object<ReadRange>({ index: name, definition: optional(name), selection })
+
 export const QUERY = requestType(
   'query',
   object<QueryRequest>({
     type: name,
     index: name,
     kept: optional(list(text(), NAMES_PER_BATCH)),
-    selection: optional(
-      object<Selection>({
-        states: optional(flag),
-        kind: oneOf('page', 'count', 'counts', 'groups'),
-        prefixes: list(bound, MOST_PREFIXES),
-        from: bound,
-        to: bound,
-        types: optional(list(name, MOST_PARTS)),
-        reverse: flag,
-        after: optional(position),
-        orders: optional(orderNames),
-        limit: count,
-      }),
+    selection: optional(selection),
+    transaction: optional(
+      object<OfTransaction>({ definition: optional(name), own: list(tuple<OwnRows>(text(), bytes)) }),
     ),
     watch: optional(object<NonNullable<QueryRequest['watch']>>({ id: name, seen: name })),
     cut: optional(count),
@@ -277,6 +303,7 @@ export const QUERY = requestType(
     failures: optional(list(object({ name: text(), why: text() }))),
     kept: optional(list(nullable(tuple<KeptRows>(name, bytes)))),
     orders: optional(orderNames),
+    next: optional(position),
     isReordered: optional(flag),
     isSeen: optional(flag),
     result: optional(bytes),

@@ -10,10 +10,12 @@ import {
   oneOf,
   optional,
   text,
+  tuple,
   variants,
 } from '../../../checkpoint/shapes.ts'
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
+import { type ReadRange, readRange } from './query-requests.ts'
 
 /** One attempt at a transaction, as its calls carry it. */
 export interface Attempt {
@@ -53,12 +55,31 @@ export interface Participant {
   readonly changesKeys?: true | undefined
 }
 
-/** Why an attempt cannot commit. After a `conflict`, another one follows; after `expired`, one may. */
-export type Setback = 'wounded' | 'conflict' | 'expired' | 'error'
+/** Where the logs of a type's hosts stood before a read (query/range-reads.ts). */
+export interface Marks {
+  /** A digest of the peers that the reader has known. */
+  readonly membership: string
+  /** One for each host, in the order of their boots. */
+  readonly positions: readonly number[]
+}
+
+/** A query that the attempt has made. */
+export interface RangeRead {
+  readonly type: string
+  readonly range: ReadRange
+  readonly marks: Marks
+}
+
+/**
+ * Why an attempt cannot commit. `phantom`: a row has moved in a range that it has read. After that and after a `conflict`,
+ * another one follows; after `expired`, one may.
+ */
+export type Setback = 'wounded' | 'conflict' | 'phantom' | 'expired' | 'error'
 
 /** Comes with the answer to a call of a transaction, for that call and all below it. */
 export interface Report {
   readonly participants: readonly Participant[]
+  readonly ranges?: readonly RangeRead[] | undefined
   /** How long they took, without waiting for locks and hosts. */
   readonly workMs: number
   readonly setback?: Setback | undefined
@@ -93,7 +114,7 @@ export interface Vote {
   readonly stamp?: number | undefined
   /** For `claim`: all unique keys that the actor will have, each after the title of its index. */
   readonly keys?: readonly string[] | undefined
-  /** For `rows`: the encoded entries of the actor. */
+  /** For `rows`: the encoded entries of the actor, as an index stores them. */
   readonly rows?: Uint8Array | undefined
 }
 
@@ -127,8 +148,17 @@ export const report = object<Report>({
       changesKeys: yes,
     }),
   ),
+  ranges: optional(
+    list(
+      object<RangeRead>({
+        type: name,
+        range: readRange,
+        marks: object<Marks>({ membership: name, positions: list(count) }),
+      }),
+    ),
+  ),
   workMs: amount(),
-  setback: optional(oneOf('wounded', 'conflict', 'expired', 'error')),
+  setback: optional(oneOf('wounded', 'conflict', 'phantom', 'expired', 'error')),
   obstacle: optional(actor),
 })
 
@@ -154,5 +184,30 @@ export const vote = object<Vote>({
 export const IS_RUNNING = requestType(
   'transaction',
   object<{ readonly attempt: string; readonly wound: boolean }>({ attempt: name, wound: flag }),
+  flag,
+)
+
+export interface MarkRequest extends Pick<Marks, 'membership'> {
+  /** No later boot of the peer may answer in its place. */
+  readonly boot: BootId
+  readonly type: string
+}
+
+/** To each host of a type, before a transaction reads an index: the position in its log of the rows that move. */
+export const MARK = requestType(
+  'mark',
+  object<MarkRequest>({ boot: text<BootId>(), type: name, membership: name }),
+  count,
+)
+
+export interface UnmovedRequest extends Pick<MarkRequest, 'boot' | 'type'> {
+  readonly attempt: Attempt
+  readonly reads: readonly (readonly [range: ReadRange, mark: number])[]
+}
+
+/** To the same hosts, at the commit: true if no other call has moved a row in these ranges since their marks. */
+export const UNMOVED = requestType(
+  'unmoved',
+  object<UnmovedRequest>({ boot: text<BootId>(), type: name, attempt, reads: list(tuple(readRange, count)) }),
   flag,
 )

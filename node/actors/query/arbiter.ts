@@ -45,6 +45,8 @@ export function placementOf(registry: RegistryState, type: string): string {
 export interface ArbitratedRows {
   /** Resolves when the rows have every call that was answered before. */
   catchUp(): Promise<void>
+  /** The actors whose open commits take or give up that key. */
+  prepared(key: string): readonly string[]
   /** The holders in the rows as they are, or why those cannot tell whether a key of that definition is free. */
   holders(claim: ClaimRequest): Promise<NamesByKey | string>
 }
@@ -55,6 +57,8 @@ interface Round {
   readonly owners: readonly Able[]
   readonly intents: ReadonlyMap<string, readonly string[]>
 }
+
+const withNames = (all: NamesByKey): NamesByKey => all.filter(([, names]) => names.length > 0)
 
 export class Arbiter {
   readonly #parts: QueryParts
@@ -110,14 +114,18 @@ export class Arbiter {
     // [one-function-per-claim]. Such an owner would not see that its key is the same as this one.
     const isEarlier = (host: Able): boolean =>
       rankOf(definitionAt(host, this.#type, this.#index) ?? definition) < rankOf(definition)
+    // Until their outcome is known, these are rivals, and no holders [prepared-keys-hold-index].
+    const prepared = new Map(keys.map((key) => [key, this.#rows.prepared(key)]))
     const holders = owners.some(isEarlier)
       ? 'a host with an earlier version of it still has actors of the type'
       : await this.#rows.holders(claim)
     if (typeof holders === 'string') return { why: holders, holders: [], rivals: [] }
     return {
       why: '',
-      holders,
-      rivals: keys.flatMap((key) => (intents.has(key) ? [[key, intents.get(key)!]] : [])),
+      holders: withNames(
+        holders.map(([key, names]) => [key, names.filter((name) => !prepared.get(key)!.includes(name))]),
+      ),
+      rivals: withNames(keys.map((key) => [key, [...(intents.get(key) ?? []), ...prepared.get(key)!]])),
     }
   }
 

@@ -105,6 +105,7 @@ interface Goal extends PassEnd {
 type Early = Map<ActorKey, Latest>
 
 export const exists = ([, , content]: Latest): boolean => content !== undefined
+const isHeld = ([, , , , held]: Latest): boolean => held !== undefined
 
 export class ChangeFeed {
   /** After all batches whose reader has asked for more. */
@@ -401,7 +402,7 @@ export class ChangeFeed {
           const [actor, , incarnation, sequence, block, , changedAt] = mention
           const latest = found[n]
           const isEarlier = before.first !== undefined && covers(before.first, changedAt ?? [ordinal, block])
-          if (!latest || (isEarlier && !exists(latest))) return []
+          if (!latest || (isEarlier && !exists(latest) && !isHeld(latest))) return []
           // A deletion comes once more with its own record, because only a cursor after that outlasts the tombstone.
           if (exists(latest) && latest[0] === incarnation && latest[1] > sequence) ahead.push([actor, latest])
           return [{ actor, latest, cursor: () => this.#lastInCut ?? after(mention) }]

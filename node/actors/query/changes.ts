@@ -15,6 +15,7 @@ import type { Change, ChangesOptions } from '../../api/indexes.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { feedLoops, onceEach } from '../call/feed-loops.ts'
+import { currentScope } from '../call/scope.ts'
 import { argumentsIn } from '../call/target.ts'
 import { NAMES_PER_BATCH, type Wanted } from '../messages/query-requests.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -75,6 +76,7 @@ export function changesOf(
 ): AsyncIterable<Change> {
   const { type, info } = followed
   const { after, follow = true } = options
+  refuseInTransaction()
   const start = after === undefined || after === null ? undefined : cursorOf(after)
 
   async function* read(signal: AbortSignal): AsyncGenerator<Change, undefined> {
@@ -168,6 +170,14 @@ export function readerOf(
           }
     },
   }
+}
+
+/** Throws BadInputError. */
+export function refuseInTransaction(): void {
+  if (currentScope()?.transaction === undefined) return
+  throw new BadInputError(
+    'a transaction cannot read stored states or their feed, which have neither its changes nor its locks. Call a read-only method of each actor',
+  )
 }
 
 /** After a catch-up. Throws UnknownTypeError. */

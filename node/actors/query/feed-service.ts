@@ -6,6 +6,7 @@
 import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { isTombstone, readHeader } from '../../../checkpoint/records/records.ts'
 import type { Replayed, Stored } from '../../../checkpoint/records/replay.ts'
+import { type RowMoves, rowMoves } from '../../../checkpoint/records/task-queue.ts'
 import {
   bytes,
   count,
@@ -47,6 +48,7 @@ import { newestOf, restore } from '../storage/read/restore.ts'
 import { lastOfEach, mentionsIn } from '../storage/write/recent-records.ts'
 import { optionsOf, type TypeInfo } from '../type/type-info.ts'
 import { covers } from './cursor.ts'
+import { PREPARED_WAIT_MS } from './held-rows.ts'
 import type { QueryParts } from './parts.ts'
 import { type ActorRows, rowsOf } from './rows.ts'
 import { type UnsentAnswer, UnsentAnswers } from './unsent-answers.ts'
@@ -91,6 +93,8 @@ export type Latest = readonly [
   sequence: number,
   content?: Content | undefined,
   committed?: number,
+  /** With `rows`: the actor is prepared, and its content is from before these moves (held-rows.ts). */
+  held?: RowMoves | undefined,
 ]
 
 const entries: Reader<ActorRows[1]> = (value) => (typeof value === 'string' ? value : bytes(value))
@@ -103,7 +107,9 @@ const content = object<Content>({
   unfit: optional(text()),
   wasConverted: optional(flag),
 })
-const answers = list(nullable(tuple<Latest>(count, count, optional(content), optional(count))))
+const answers = list(
+  nullable(tuple<Latest>(count, count, optional(content), optional(count), optional(rowMoves))),
+)
 
 const sizeOf = ({ state, rows }: Content): number =>
   (state ? state[0].length || ANSWER_BYTES : 0) +
@@ -290,11 +296,11 @@ export class FeedService {
     const newest = await newestOf(reader, key, shard.segments, shard)
     const isRead = asked.want.kind === 'read'
     let resolved: Replayed | undefined
-    if ((isRead || this.#isIndexed(key)) && newest !== undefined && newest.wakeAt === undefined) {
+    if ((isRead || this.#showsRows(key, asked)) && newest !== undefined && newest.wakeAt === undefined) {
       const services = { reader, makeRef, slicing: this.#parts }
       const stored = await restore(services, key, newest)
       const { prepared } = stored.taskQueue
-      if (prepared && (isRead || prepared.movesRows))
+      if (prepared && (isRead || prepared.moves))
         resolved = await this.#parts.hosting().host.afterOutcome(shard, stored)
     }
     const journal = newest?.segment.journal
@@ -303,20 +309,21 @@ export class FeedService {
     return this.#read(resident, asked, undefined, resolved)
   }
 
-  #isIndexed(key: ActorKey): boolean {
-    return (this.#parts.types.find(typeOfActor(key))?.indexes.length ?? 0) > 0
+  /** In a deployment, a reader may have an index that the class here lacks. */
+  #showsRows(key: ActorKey, { want }: Wave): boolean {
+    return want.kind === 'rows' || (this.#parts.types.find(typeOfActor(key))?.indexes.length ?? 0) > 0
   }
 
   /** [prepared-keys-hold-index], [reads-wait-for-outcome] */
   #withResident<Result>(
     key: ActorKey,
-    { want }: Wave,
+    asked: Wave,
     work: (resident: Resident) => Promise<Result>,
   ): Promise<Result> {
     const { host } = this.#parts.hosting()
-    if (want.kind === 'read') return host.withSettled(key, work)
-    return this.#isIndexed(key)
-      ? host.withResolved(key, ({ movesRows }) => movesRows, work)
+    if (asked.want.kind === 'read') return host.withSettled(key, work)
+    return this.#showsRows(key, asked)
+      ? host.withResolved(key, ({ moves }) => moves !== undefined, work, PREPARED_WAIT_MS)
       : host.withResident(key, work)
   }
 
@@ -333,9 +340,11 @@ export class FeedService {
     const { committed, image } = this.#parts.hosting().commits.asOf(resident.key, want.cut)
     const { incarnation = 0, sequence = 0 } = resident.last ?? {}
     const last = image ? { incarnation, sequence, absence: image.absence } : resident.last
+    const held = resident.activation?.log.now?.taskQueue.prepared?.moves
     const latest = await this.#readState({ ...resident, last }, asked, conversion, image ?? instead)
     // After a conversion, the state was read again.
-    return latest && [latest[0], latest[1], latest[2], latest[3] ?? committed]
+    if (latest === null || latest[3] !== undefined) return latest
+    return [latest[0], latest[1], latest[2], committed, held]
   }
 
   async #readState(

@@ -14,8 +14,10 @@ import { Backoff, Debounce, Signal, sleep } from '../../ports/timing.ts'
 import { about } from '../call/call-errors.ts'
 import { type IndexName, type InvokeIndex, noSuchIndex, pageCursor } from '../call/index-ref.ts'
 import { type InternalOptions, ON_COST } from '../call/internal-options.ts'
-import { currentScope } from '../call/scope.ts'
+import { currentScope, type InTransaction } from '../call/scope.ts'
+import { coveredBy } from '../call/selection.ts'
 import {
+  type OfTransaction,
   QUERY,
   type QueryAnswer,
   type QueryRequest,
@@ -26,12 +28,14 @@ import { type FollowedInput, Reader, type Relay } from '../watch/reader.ts'
 import { NO_COMMITS, NOT_BEGUN } from '../watch/subscription.ts'
 import { followingValue } from '../watch/values.ts'
 import { persist } from './attempts.ts'
+import { refuseInTransaction } from './changes.ts'
 import { rankedHosts, replicasFor } from './index-hosts.ts'
 import { digestOfResult } from './index-service.ts'
 import type { StoredPage } from './index-table.ts'
 import { type PageSource, pageWithStates } from './page-states.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS, STALE_MS } from './parts.ts'
-import { attemptStates, refuseInTransaction, watchedStates } from './state-reads.ts'
+import type { RangeReads } from './range-reads.ts'
+import { attemptStates, watchedStates } from './state-reads.ts'
 
 /** Enough to build an index of some thousand actors, so a small app never sees that it is not ready. */
 export const BUILDING_MS = 5000
@@ -46,13 +50,15 @@ type Answer = QueryAnswer & { readonly by?: BootId }
 /** The answer of the replica that is furthest ahead, or why none has answered. */
 type Attempt = Answer | string
 
+type IndexClientParts = QueryParts & { readonly ranges: RangeReads }
+
 export class IndexClient implements InvokeIndex {
-  readonly #parts: QueryParts
+  readonly #parts: IndexClientParts
   readonly name: IndexName
   readonly #title: string
   readonly #nextId: () => string
 
-  constructor(parts: QueryParts, name: IndexName, nextId: () => string) {
+  constructor(parts: IndexClientParts, name: IndexName, nextId: () => string) {
     this.#parts = parts
     this.name = name
     this.#title = `${name.type}.indexes.${name.index}`
@@ -61,10 +67,31 @@ export class IndexClient implements InvokeIndex {
 
   async select(selection: Selection, options: QueryOptions): Promise<unknown> {
     if (selection.states) return this.#withStates(selection, options)
-    const watched = currentScope()?.watched
+    const { watched, transaction } = currentScope() ?? {}
+    if (transaction) return transaction.waitFor(this.#selectIn(transaction, selection, options))
     if (watched === undefined) return this.#resultOf(await this.#query(selection, options))
     const result = await this.#own(watched.select(this.name.type, this.name.index, selection))
     return decodeUser(result, this.#parts.makeRef)
+  }
+
+  /** Shows the transaction its own changes, and leaves the range for its commit to validate (range-reads.ts). */
+  async #selectIn(
+    transaction: InTransaction,
+    selection: Selection,
+    options: InternalOptions,
+  ): Promise<unknown> {
+    const { ranges } = this.#parts
+    const { type, index } = this.name
+    const definition = this.#definition
+    const attempt = () => ranges.marks(type).catch(reasonOf)
+    const [marks, own] = await Promise.all([
+      persist(this.#parts, { title: this.#title, options, attempt }), // [mark-before-read]
+      transaction.changedRows(type, index),
+    ])
+    const answer = await this.#query(selection, options, { definition, own })
+    const range = { index, definition, selection: coveredBy(selection, answer.next) }
+    transaction.addRange({ type, range, marks })
+    return this.#resultOf(answer)
   }
 
   /** The order is no part of the encoded result, or a watch would take each answer for a change. */
@@ -77,10 +104,6 @@ export class IndexClient implements InvokeIndex {
     return typeof found === 'number'
       ? found
       : { ...found, next: found.next && pageCursor(found.next, orders) }
-  }
-
-  changedRows() {
-    return currentScope()?.transaction?.changedRows(this.name.type, this.name.index)
   }
 
   async status(options: QueryOptions): Promise<IndexStatus> {
@@ -97,15 +120,18 @@ export class IndexClient implements InvokeIndex {
     })
   }
 
-  #query(selection: Selection | undefined, options: InternalOptions): Promise<Answer> {
+  #query(
+    selection: Selection | undefined,
+    options: InternalOptions,
+    transaction?: OfTransaction,
+  ): Promise<Answer> {
     const isFinal = (answer: QueryAnswer, waitedMs: number): boolean => {
       if (answer.ready || selection === undefined) return true
       if (waitedMs < (options.timeoutMs ?? BUILDING_MS)) return false
       throw this.#notReady(answer)
     }
-    const attempt = () => this.#attempt({ selection }, options[ON_COST])
-    const answer = persist(this.#parts, { title: this.#title, options, attempt, isFinal })
-    return currentScope()?.transaction?.waitFor(answer) ?? answer
+    const attempt = () => this.#attempt({ selection, ...(transaction && { transaction }) }, options[ON_COST])
+    return persist(this.#parts, { title: this.#title, options, attempt, isFinal })
   }
 
   async #withStates(selection: Selection, options: QueryOptions): Promise<IndexPage> {
@@ -142,7 +168,7 @@ export class IndexClient implements InvokeIndex {
 
   /** Rejects only if no later attempt can succeed. */
   async #attempt(
-    asked: Pick<QueryRequest, 'selection' | 'watch' | 'cut'>,
+    asked: Pick<QueryRequest, 'selection' | 'transaction' | 'watch' | 'cut'>,
     onCost?: Relay['onCost'],
   ): Promise<Attempt> {
     const { requests, checkOpen, mesh } = this.#parts
@@ -168,9 +194,13 @@ export class IndexClient implements InvokeIndex {
 
   #hosts(): readonly BootId[] {
     const { registry, self } = this.#parts.mesh
-    const { type, index, info } = this.name
-    const own = info?.indexes.find(({ name }) => name === index)?.definition
-    return registry ? replicasFor(registry, type, index, own, self).map(({ boot }) => boot) : []
+    const { type, index } = this.name
+    return registry ? replicasFor(registry, type, index, this.#definition, self).map(({ boot }) => boot) : []
+  }
+
+  /** Undefined if the asker's class lacks the index. */
+  get #definition(): string | undefined {
+    return this.name.info?.indexes.find(({ name }) => name === this.name.index)?.definition
   }
 
   async #whyNoHost(): Promise<string> {

@@ -3,7 +3,8 @@
 // - [query-catches-up] A query is answered after a pass of the change feed that began after it had arrived.
 // - [index-is-whole] An index does not answer while it lacks the entries of a sound actor, or its function has never worked
 //   for most. A few unfit states stop nobody else.
-// - [one-function-per-claim] A unique key is free only if all rows are from the definition that has made the key.
+// - [one-function-per-claim] A unique key is free only if all rows are from the definition that has made the key. The same
+//   holds for a range that a transaction reads.
 // - [unknown-key-may-be-any] Nor is a key free while an actor has failed whose rows are from another definition, or whose
 //   unfit state has no rows. Its old key says nothing about its new one, so other actors take no values until it is repaired.
 // - [reordered-cursor-is-refused] A page continues only from one with the same order of rows. A release changes the keys of
@@ -24,6 +25,7 @@ import { failsBroadly, shardsOfType } from '../../../mesh/registry/migrations.ts
 import type { IndexStatus } from '../../api/indexes.ts'
 import { Debounce, NO_LIMIT_MS, pollUntil, Signal } from '../../ports/timing.ts'
 import { ByteSemaphore } from '../../scheduling/byte-semaphore.ts'
+import { coveredBy } from '../call/selection.ts'
 import {
   CLAIM,
   type ClaimRequest,
@@ -39,6 +41,7 @@ import {
 import type { IndexInfo } from '../type/indexes.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Arbiter } from './arbiter.ts'
+import { preparedIn, rowsWithKey } from './held-rows.ts'
 import { chosenHosts, definitionAt } from './index-hosts.ts'
 import {
   actorsIn,
@@ -50,7 +53,7 @@ import {
   type StoredPage,
   UNKNOWN,
 } from './index-table.ts'
-import { Indexer, type IndexReplica } from './indexer.ts'
+import { type Asked, Indexer, type IndexReplica } from './indexer.ts'
 import { ANSWER_MS, type QueryParts } from './parts.ts'
 import { RangeWaiters } from './range-waiters.ts'
 import { rowsAtOnce } from './selected-rows.ts'
@@ -118,6 +121,9 @@ function whyNotReady({ indexer, stored }: IndexReplica): string {
     progress < 1 ? `it is being built, and has read ${Math.floor(100 * progress)} %` : 'it is catching up'
   return problem === '' ? doing : `${doing}. It waits, because ${problem}`
 }
+
+const hasOtherVersion = (actors: number): string =>
+  `its version has changed, and ${actors} actors have yet to get their new rows`
 
 const whyInDoubt = ({ failure }: IndexReplica, actors: number): string =>
   `any value may belong to ${actors === 1 ? 'an actor' : `one of ${actors} actors`} whose rows cannot be made. The status of the index lists them: deploy a class that can read their states, or repair or delete them${failure ? `. The first is ${JSON.stringify(failure[0])}: ${failure[1]}` : ''}`
@@ -361,7 +367,7 @@ export class IndexService {
   }
 
   async #answer(
-    { type, index, kept, selection, watch, cut }: QueryRequest,
+    { type, index, kept, selection, transaction, watch, cut }: QueryRequest,
     from: PeerId,
   ): Promise<QueryAnswer> {
     const replica = this.#replicaOf(type, index)
@@ -373,7 +379,7 @@ export class IndexService {
     if (replica.stored.makers[UNKNOWN] !== undefined) this.#fetchShards(type, index)
     if (selection.limit > MOST_ROWS) throw new Error(`answers with ${MOST_ROWS} rows at most`)
     return watch === undefined || cut !== undefined
-      ? this.#read(replica, selection, from, false, cut)
+      ? this.#read(replica, { selection, transaction, cut }, from)
       : this.#hold(replica, selection, from, watch)
   }
 
@@ -428,14 +434,11 @@ export class IndexService {
   }
 
   /** `isFresh`: a pass has just ended. */
-  async #read(
-    replica: IndexReplica,
-    selection: Selection,
-    from: PeerId,
-    isFresh = false,
-    cut?: number,
-  ): Promise<QueryAnswer> {
+  async #read(replica: IndexReplica, asked: Asked, from: PeerId, isFresh = false): Promise<QueryAnswer> {
     const { stored, info } = replica
+    const { selection, transaction } = asked
+    const definition = transaction && (transaction.definition ?? info.definition)
+    const outdated = (): number => (definition === undefined ? 0 : outdatedIn(stored, definition))
     const indexer = replica.indexer!
     for (let before: StoredPage | number | undefined, tries = 0; ; tries++) {
       if (!indexer.isServing) return this.#unbuilt(replica)
@@ -443,23 +446,31 @@ export class IndexService {
         await indexer
           .catchUp()
           .catch((error) => Promise.reject(new Error(`cannot catch up: ${reasonOf(error)}`))) // [query-catches-up]
-      const wasWhole = isWhole(stored)
-      const { orders: earlier } = stored
+      const [wasWhole, wasOutdated] = [isWhole(stored), outdated()]
+      const { orders: earlier, held } = stored
       const bytes = Math.min(stored.rows, rowsAtOnce(selection)) * (stored.largestRow ?? 0)
       const { found, costMs, committed } = await this.#reads.run(bytes, () => {
         if (selection.kind !== 'page' || maySend(this.#parts, from, bytes))
-          return indexer.select(replica, selection, cut)
+          return indexer.select(replica, asked)
         throw new Error('is sending too many large pages. Read fewer at a time')
       })
       const orders = earlier.filter((order) => stored.orders.includes(order))
       const status = await this.#statusOf(replica)
       if (!status.ready) return status
+      const mixed = Math.max(wasOutdated, outdated()) // [one-function-per-claim]
+      if (mixed > 0) return { ...status, ready: false, why: hasOtherVersion(mixed) }
       // [reordered-cursor-is-refused]
       if (selection.orders?.some((order) => orders.includes(order)) === false)
         return { ...status, isReordered: true }
+      const next = typeof found === 'number' ? undefined : found.next
+      const [prepared] = preparedIn(held, info, coveredBy(selection, next)) // [prepared-keys-hold-index]
+      if (prepared !== undefined)
+        throw new Error(
+          `waits for the outcome of a transaction that moves the rows of ${JSON.stringify(prepared)}`,
+        )
       // A value may have passed from one actor to another after the cut, and only the second state was that new.
       const isTorn = info.isUnique && hasDoubles(found) && !isDeepStrictEqual(found, before) && tries < 3
-      if (wasWhole && !isTorn) return { ...status, ...resultOf(found, costMs), orders, committed }
+      if (wasWhole && !isTorn) return { ...status, ...resultOf(found, costMs), orders, next, committed }
       before = found
     }
   }
@@ -472,6 +483,7 @@ export class IndexService {
       return { why: (await this.#unbuilt(replica)).why, holders: [], rivals: [] }
     replica.arbiter ??= new Arbiter(this.#parts, type, index, {
       catchUp: () => replica.indexer!.catchUp(),
+      prepared: (key) => preparedIn(replica.stored.held, replica.info, rowsWithKey(key)),
       holders: (asked) => this.#holders(replica, asked),
     })
     return replica.arbiter.rule(claim)
@@ -493,7 +505,7 @@ export class IndexService {
     // Also if most actors have failed: their repair takes values, too.
     if (outdated === 0) return keys.flatMap((key, n) => (found[n]!.length > 0 ? [[key, found[n]!]] : []))
     const { why } = await this.#statusOf(replica)
-    return why || `its version has changed, and ${outdated} actors have yet to get their new rows`
+    return why || hasOtherVersion(outdated)
   }
 
   /** [duplicates-are-shown]. A value that has just changed hands has two rows, too, but only until the next pass. */
@@ -546,10 +558,10 @@ export class IndexService {
     if (replica.waiters.isEmpty) replica.indexer!.hurry()
     const remove = replica.waiters.add({ selection, wake })
     try {
-      const answer = await this.#read(replica, selection, from).then((read) => withoutSeen(read, seen))
+      const answer = await this.#read(replica, { selection }, from).then((read) => withoutSeen(read, seen))
       if (!answer.isSeen) return answer
       if (!isChanged && !isReplaced) await woken.wait(WATCH_WAIT_MS)
-      return isChanged ? await this.#read(replica, selection, from, true) : answer
+      return isChanged ? await this.#read(replica, { selection }, from, true) : answer
     } finally {
       remove()
       if (!isReplaced) this.#held.delete(id)

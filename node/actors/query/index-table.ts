@@ -18,6 +18,7 @@
 
 import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { RowMoves } from '../../../checkpoint/records/task-queue.ts'
 import type { Change, SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import type { IndexKey, IndexRow, PrefixCount } from '../../api/indexes.ts'
 import { textOfRow } from '../call/selection.ts'
@@ -25,6 +26,7 @@ import { type KeptRows, MOST_ORDERS, type Position, type Selection } from '../me
 import { BEYOND, END, partsIn, sortable } from '../type/index-keys.ts'
 import { type IndexInfo, isUniqueDefinition } from '../type/indexes.ts'
 import type { Cursor } from './cursor.ts'
+import { type HeldRows, heldAfter } from './held-rows.ts'
 import { forEachRange, IndexRows, type OverlaidRow } from './index-rows.ts'
 import { type ChangedRow, type Counted, PrefixCounts, positionAfter } from './prefix-counts.ts'
 import { ReadWriteLock } from './read-write-lock.ts'
@@ -66,6 +68,8 @@ export interface StoredIndex {
   doubled: number | undefined
   /** It has been unique since before its first row, so a key without a number has no rows. */
   countsAllKeys?: boolean
+  /** It is stored with the cursor, because the feed brings a prepared actor only once [rows-with-cursor]. */
+  held?: HeldRows | undefined
   /** The last name that was compared with its state. */
   verified: string
   /**
@@ -80,8 +84,12 @@ export const FAILED = '!'
 /** Its owner's class lacks the index, and no other can use its state yet. */
 export const UNKNOWN = '?'
 
-/** What an actor has in each of some indexes; undefined if it does not exist. */
-export type ActorUpdate = readonly [name: string, made: readonly Made[] | undefined]
+/** What an actor has in each of some indexes; undefined if it does not exist. `held`: the moves that it has prepared. */
+export type ActorUpdate = readonly [
+  name: string,
+  made: readonly Made[] | undefined,
+  held?: RowMoves | undefined,
+]
 
 export const bytesIn = ([, made = []]: ActorUpdate): number =>
   made.reduce((sum, { entries }) => sum + (entries?.length ?? 0), 0)
@@ -196,7 +204,7 @@ export class IndexTable {
     const updates = all.slice(0, before.length)
     const cursor = cursorAfter(updates.length) // [rows-with-cursor]
     return this.#use(async (table) => {
-      const after = indexes.map((index) => ({ ...index, cursor }))
+      const after = indexes.map((index) => ({ ...index, cursor, held: heldAfter(index.held, updates) }))
       const reordered = new Set<number>()
       const applied = after.map((index, i) => {
         const its: ChangedRow[] = []

@@ -13,6 +13,7 @@ import {
   type KeptRows,
   NAMES_PER_BATCH,
   QUERY,
+  type QueryRequest,
   type Selection,
   type Wanted,
 } from '../messages/query-requests.ts'
@@ -65,6 +66,8 @@ export interface IndexReplica extends Verified {
   /** The first actor whose rows cannot be made, with the reason. */
   failure?: readonly [name: string, why: string] | undefined
 }
+
+export type Asked = Pick<QueryRequest, 'cut' | 'transaction'> & { readonly selection: Selection }
 
 /** `committed` tells which transactions the result has. Undefined if that is not known. */
 type Selected = Awaited<ReturnType<IndexTable['select']>> & { readonly committed: number | undefined }
@@ -154,12 +157,15 @@ export class Indexer {
   }
 
   /** With `cut`, without the transactions from that stamp on, if possible [busy-query-reads-cut]. */
-  async select(replica: IndexReplica, selection: Selection, cut: number | undefined): Promise<Selected> {
+  async select(replica: IndexReplica, { selection, cut, transaction }: Asked): Promise<Selected> {
     if (cut !== undefined) return this.#selectAt(replica, selection, cut)
     const rows = this.#committed
     if (rows.writing) await rows.writing // A watch is woken just before that ends.
     const before = rows.writing ? undefined : rows.committed
-    const selected = await this.#init.table.select(replica.stored, selection)
+    const instead = transaction?.own.map(
+      ([name, entries]): ActorUpdate => [name, [{ maker: replica.info.definition, shape: 0, entries }]],
+    )
+    const selected = await this.#init.table.select(replica.stored, selection, instead)
     return { ...selected, committed: rows.committed === before ? before : undefined }
   }
 
@@ -366,10 +372,11 @@ export class Indexer {
     replicas: readonly IndexReplica[],
     items: readonly { actor: ActorKey; latest: Latest }[],
   ): Promise<readonly ActorUpdate[]> {
-    const updates: (readonly [string, Made[] | undefined])[] = []
+    const updates: (readonly [string, Made[] | undefined, ActorUpdate[2]])[] = []
     for (let bytes = 0; updates.length < items.length && bytes < WRITE_BYTES; ) {
       const { actor, latest } = items[updates.length]!
-      updates.push([nameOfActor(actor), latest[2] && (await this.#madeOf(replicas, actor, latest[2]))])
+      const [, , content, , held] = latest
+      updates.push([nameOfActor(actor), content && (await this.#madeOf(replicas, actor, content)), held])
       bytes += bytesIn(updates.at(-1)!)
     }
     for (const [i, replica] of replicas.entries()) {

@@ -25,7 +25,9 @@ import { IndexService } from './index-service.ts'
 import { Migrator } from './migrator.ts'
 import type { QueryParts } from './parts.ts'
 import { RangeCache } from './range-cache.ts'
+import { RangeReads } from './range-reads.ts'
 import { Readers } from './readers.ts'
+import { movesFrom } from './row-moves.ts'
 import { readStates } from './state-reads.ts'
 import { followState, type WatchedState } from './state-watch.ts'
 import { Trials } from './trials.ts'
@@ -47,6 +49,7 @@ function inVersion<Named extends Pick<Followed, 'info'>>(named: Named, version: 
 export class Queries {
   readonly replicas: IndexService
   readonly indexing: Indexing
+  readonly ranges: RangeReads
   readonly migrator: Migrator
   readonly trials: Trials
   readonly #parts: QueryParts
@@ -66,7 +69,10 @@ export class Queries {
     this.migrator = new Migrator(parts)
     this.trials = new Trials(parts, this.replicas)
     const unique = new UniqueValues(parts)
+    this.ranges = new RangeReads(parts)
     this.indexing = {
+      ranges: this.ranges,
+      moves: (actor, before, after) => movesFrom(parts, actor, before)(after),
       claim: (...claim) => outside(() => unique.claim(...claim)),
     }
   }
@@ -75,7 +81,7 @@ export class Queries {
   index(given: string | ActorClass, index: string, version?: number): IndexClient {
     const nextId = (): string => `${this.#parts.mesh.boot} ${this.#watches++}`
     return new IndexClient(
-      this.#parts,
+      { ...this.#parts, ranges: this.ranges },
       inVersion(queriedIndex(this.#parts.types, given, index), version),
       nextId,
     )

@@ -8,7 +8,7 @@
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
-import { ActorUnavailableError, BadInputError, TooLargeError } from '../../api/errors.ts'
+import { ActorUnavailableError, TooLargeError } from '../../api/errors.ts'
 import type { QueryOptions } from '../../api/indexes.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { about } from '../call/call-errors.ts'
@@ -19,7 +19,7 @@ import { NAMES_PER_BATCH } from '../messages/query-requests.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { persist } from './attempts.ts'
 import { ChangeFeed } from './change-feed.ts'
-import { checkKnown, checkReader, type Followed, isUsable } from './changes.ts'
+import { checkKnown, checkReader, type Followed, isUsable, refuseInTransaction } from './changes.ts'
 import { type Content, decodeState, type Latest } from './feed-service.ts'
 import { ANSWER_MS, type QueryParts } from './parts.ts'
 
@@ -39,14 +39,6 @@ export interface ReadState {
 
 /** With `cut`, the states are wanted as they were before the transactions from that stamp on. */
 type FollowedAtCut = Followed & { readonly cut?: number | undefined }
-
-/** Throws BadInputError. */
-export function refuseInTransaction(): void {
-  if (currentScope()?.transaction === undefined) return
-  throw new BadInputError(
-    'a transaction cannot read stored states, which have neither its changes nor its locks. Call a read-only method of each actor',
-  )
-}
 
 /** `node.states` */
 export async function readStates(

@@ -258,7 +258,7 @@ export class AppTransactions {
     transaction.isVoting = true
     if (thrown) return new Voting(steps, calls).refuse(thrown.error)
     if (primary === undefined) return new Voting(steps, calls).validate()
-    const args = encode({ participants, workMs: 0 })
+    const args = encode({ participants, ranges: calls.ranges, workMs: 0 })
     const timeoutMs = deadline - init.clock.now()
     return commit({ primary: primary.actor, args, attempt: calls.attempt, timeoutMs }).catch(fatal)
   }

@@ -8,26 +8,34 @@
 //   awaited. Catching the error makes no difference.
 // - [one-view-per-actor] An attempt that has met two locks of one actor has lost the first, and with it its changes.
 
-import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { NotFoundError, ReentrantCallError } from '../../api/errors.ts'
-import type { IndexRow } from '../../api/indexes.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { hashOf } from '../call/keys.ts'
 import { type NestedCall, Occurrences } from '../call/nested-calls.ts'
 import type { CallScopeInit, CallState, InTransaction, JoinedCall } from '../call/scope.ts'
 import type { Waits } from '../call/waits.ts'
 import type { Answer } from '../messages/frames.ts'
+import type { OwnRows } from '../messages/query-requests.ts'
 import {
   type Attempt,
   nameOfAttempt,
   type Participant,
+  type RangeRead,
   type Report,
   type Setback,
 } from '../messages/transaction-frames.ts'
 import { LOCK } from '../type/reserved.ts'
-import { aborted, cannotTakePart, MOST_ACTORS, notAwaited, tooManyActors } from './limits.ts'
+import {
+  aborted,
+  cannotTakePart,
+  MOST_ACTORS,
+  MOST_QUERIES,
+  notAwaited,
+  tooManyActors,
+  tooManyQueries,
+} from './limits.ts'
 import type { Steps } from './steps.ts'
 
 /** A call may take this much longer than its work, for its way there and back. The rest of its time counts as waiting. */
@@ -58,6 +66,7 @@ export class TransactionCalls implements InTransaction {
   readonly name: string
   readonly waits: Waits
   readonly participants = new Map<ActorKey, Participant>()
+  readonly ranges: RangeRead[] = []
   readonly cancellation = new Cancellation()
   /** Once it is set, the code has no effect any more, and nobody waits for it. */
   failure: Failure | undefined
@@ -159,11 +168,16 @@ export class TransactionCalls implements InTransaction {
     if (this.participants.set(its.actor, merged).size > MOST_ACTORS) this.fail(fatal(tooManyActors()))
   }
 
+  addRange(read: RangeRead): void {
+    if (this.ranges.push(read) > MOST_QUERIES) this.fail(fatal(tooManyQueries()))
+  }
+
   report(): Report {
     const workMs = Math.max(0, this.#init.steps.clock.now() - this.#began - this.#waitedMs)
     const { setback, obstacle } = this.failure ?? {}
     const participants = [...this.participants.values()]
-    return { participants, workMs, ...(setback && { setback }), ...(obstacle && { obstacle }) }
+    const ranges = this.ranges.length > 0 && { ranges: [...this.ranges] }
+    return { participants, ...ranges, workMs, ...(setback && { setback }), ...(obstacle && { obstacle }) }
   }
 
   join(call: NestedCall): JoinedCall {
@@ -223,8 +237,9 @@ export class TransactionCalls implements InTransaction {
     if (this.failure?.error) throw this.failure.error
   }
 
-  #take({ participants, setback, obstacle }: Report, { kind }: Answer, error: unknown): void {
+  #take({ participants, ranges = [], setback, obstacle }: Report, { kind }: Answer, error: unknown): void {
     for (const each of participants) this.add(each)
+    for (const each of ranges) this.addRange(each)
     if (setback !== undefined) this.fail({ setback, obstacle, ...(setback === 'error' && { error }) })
     else if (kind === 'error' && participants.some(({ writes }) => writes > 0)) this.uncatchable ??= { error }
   }
@@ -248,15 +263,15 @@ export class TransactionCalls implements InTransaction {
     return own.length === 0 ? this.attempt.writers : [...new Set([...this.attempt.writers, ...own])]
   }
 
-  async changedRows(type: string, index: string): Promise<ReadonlyMap<string, readonly IndexRow[]>> {
+  async changedRows(type: string, index: string): Promise<readonly OwnRows[]> {
     const { steps, chain } = this.#init
     const actors = [...new Set([...this.#writers, ...chain])].filter((each) => typeOfActor(each) === type)
     const ask = async (actor: ActorKey) => {
       const leftMs = this.#deadline - steps.clock.now()
       const { rows } = await steps.ask(actor, { kind: 'rows', attempt: this.name, index }, leftMs)
-      return rows ? [[nameOfActor(actor), decodeUser(rows, steps.makeRef) as IndexRow[]] as const] : []
+      return rows ? [[nameOfActor(actor), rows] as const] : []
     }
-    return new Map((await this.waitFor(Promise.all(actors.map(ask)))).flat())
+    return (await Promise.all(actors.map(ask))).flat()
   }
 }
 

@@ -37,7 +37,7 @@ import type { Waits } from '../call/waits.ts'
 import { type Attempt, IS_RUNNING } from '../messages/transaction-frames.ts'
 import { LOCK } from '../type/reserved.ts'
 import { type Failure, fatal, TransactionCalls } from './calls.ts'
-import { ATTEMPT_MS, notInTime, tookTooLong } from './limits.ts'
+import { ATTEMPT_MS, notInTime, rangeKeptChanging, tookTooLong } from './limits.ts'
 import { Steps, type StepsInit } from './steps.ts'
 
 /** An attempt that has run out of time is repeated if it has waited for so long. Otherwise its own code is too slow. */
@@ -96,6 +96,7 @@ export class Transaction {
   #settle: (() => void) | undefined
   #attempts = 0
   #conflicts = 0
+  #hasMetPhantom = false
   #cancelled: Failure | undefined
 
   constructor(coordinator: Coordinator, init: TransactionInit) {
@@ -147,8 +148,9 @@ export class Transaction {
   verdict(failure: Failure): Failure | undefined {
     if (failure.setback === 'error') return failure
     if (this.#cancelled) return this.#cancelled
+    this.#hasMetPhantom ||= failure.setback === 'phantom'
     if (this.#coordinator.steps.clock.now() >= this.#init.deadline() - 1)
-      return fatal(notInTime(failure.obstacle))
+      return fatal(this.#hasMetPhantom ? rangeKeptChanging() : notInTime(failure.obstacle))
     const isSlow = failure.setback === 'expired' && this.calls.waitedMs < EXCUSE_MS
     return isSlow ? fatal(tookTooLong()) : undefined
   }

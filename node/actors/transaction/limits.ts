@@ -14,10 +14,14 @@ import {
 export const ATTEMPT_MS = 5000
 /** For the votes, and the claims of unique values before them. */
 export const VOTING_MS = 5000
+/** No attempt needs a lock or a mark for longer. */
+export const LEASE_MS = ATTEMPT_MS + VOTING_MS
 /** A nested method gets this share of its caller's time. In the rest, the caller can learn where the time has gone. */
 export const NESTED_SHARE = 0.95
 /** Each call carries the names of those that were changed, so the cost grows with the square. */
 export const MOST_ACTORS = 256
+/** Each is checked against every move since its read. */
+export const MOST_QUERIES = 1000
 /** A prepared change is a part of each snapshot's tables, which are encoded in one go. */
 export const MOST_CHANGE_BYTES = 8 * 1024 * 1024
 /** Until the commit, a change is in memory so many times: encoded, in its record, and in the next state. */
@@ -35,6 +39,11 @@ export const tooManyActors = (): Error =>
     `the transaction uses more than ${MOST_ACTORS} actors, so nothing was changed. ${IN_PIECES}`,
   )
 
+export const tooManyQueries = (): Error =>
+  new TransactionLimitError(
+    `the transaction makes more than ${MOST_QUERIES} queries, so nothing was changed. ${IN_PIECES}`,
+  )
+
 export const changesTooMuch = (actor: ActorKey): Error =>
   new TransactionLimitError(
     `the transaction changes more than ${MOST_CHANGE_BYTES} bytes of ${actor}, so nothing was changed. ${IN_PIECES}`,
@@ -48,6 +57,12 @@ export const hostIsFull = (actor: ActorKey): Error =>
 export const notInTime = (obstacle: ActorKey | undefined): Error =>
   new CallTimeoutError(
     `the transaction did not commit in time, so nothing was changed${obstacle ? `. It last waited for ${obstacle}: "mesh explain ${obstacle}" says why` : ''}. Try it again`,
+    { executed: 'no' },
+  )
+
+export const rangeKeptChanging = (): Error =>
+  new CallTimeoutError(
+    'the transaction did not commit in time, so nothing was changed. Other calls kept changing rows that it had read in an index. Read a smaller range, or read it before the transaction if an older result will do',
     { executed: 'no' },
   )
 

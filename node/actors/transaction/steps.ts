@@ -14,6 +14,7 @@ import {
   IS_RUNNING,
   NO,
   nameOfAttempt,
+  type RangeRead,
   type Step,
   type Vote,
   vote,
@@ -31,18 +32,24 @@ export interface StepsInit {
   readonly client: Client
   readonly makeRef: MakeRef
   readonly target: (actor: ActorKey) => Target
+  /** True if no other call has moved a row in these ranges since they were read. Rejects if a host does not answer. */
+  readonly validateRanges: (
+    attempt: Attempt,
+    ranges: readonly RangeRead[],
+    timeoutMs: number,
+  ) => Promise<boolean>
 }
 
 export class Steps {
   readonly clock: Clock
-  readonly makeRef: MakeRef
+  readonly validateRanges: StepsInit['validateRanges']
   readonly #init: StepsInit
   #names = 0
 
   constructor(init: StepsInit) {
     this.#init = init
     this.clock = init.clock
-    this.makeRef = init.makeRef
+    this.validateRanges = init.validateRanges
   }
 
   /** A text that no peer has made before. */

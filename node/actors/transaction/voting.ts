@@ -1,7 +1,7 @@
 // The first phase of the commit. It runs at the primary: the actor whose record will be the decision.
 //
 // - [claim-before-prepare] Unique values are claimed before any participant prepares. A claim reads the index, and the
-//   index waits for prepared actors [prepared-keys-hold-index].
+//   index holds back the keys that prepared actors move [prepared-keys-hold-index].
 // - [validate-after-prepare] What was only read is validated and unlocked after all writers have prepared. From then on they
 //   answer no read. Otherwise somebody could change what the transaction has read, and then still see an old state of
 //   what it writes.
@@ -24,12 +24,15 @@ export const isWriter = ({ writes }: Participant): boolean => writes > 0
 export class Voting {
   readonly #steps: Steps
   readonly #attempt: string
+  readonly #calls: TransactionCalls
   readonly #all: readonly Participant[]
   /** Undefined if nothing is to be written. */
   readonly #primary: ActorKey | undefined
   readonly #deadline: number
 
-  constructor(steps: Steps, { name, participants }: TransactionCalls, primary?: ActorKey) {
+  constructor(steps: Steps, calls: TransactionCalls, primary?: ActorKey) {
+    const { name, participants } = calls
+    this.#calls = calls
     this.#steps = steps
     this.#attempt = name
     this.#all = [...participants.values()]
@@ -51,7 +54,8 @@ export class Voting {
   async prepare(movesRows: boolean): Promise<Failure | undefined> {
     const [attempt, primary] = [this.#attempt, this.#primary!]
     const read = this.#others.filter((each) => !isWriter(each))
-    const writers = (movesRows && read.length > 0 ? this.#all : this.#others).filter(isWriter) // [lock-orders-queries]
+    const hasRead = read.length + this.#calls.ranges.length > 0 // [lock-orders-queries], [ranges-validate-after-prepare]
+    const writers = (movesRows && hasRead ? this.#all : this.#others).filter(isWriter)
     const failure =
       (await this.#claim()) ?? // [claim-before-prepare]
       failureIn(await this.#ask(writers, (seen) => ({ kind: 'prepare', attempt, primary, ...seen })))
@@ -75,7 +79,18 @@ export class Voting {
   }
 
   async #validate(some: readonly Participant[]): Promise<Failure | undefined> {
-    return failureIn(await this.#ask(some, (seen) => ({ kind: 'validate', attempt: this.#attempt, ...seen })))
+    const votes = this.#ask(some, (seen) => ({ kind: 'validate', attempt: this.#attempt, ...seen }))
+    const phantom = this.#calls.ranges.length === 0 ? undefined : await this.#validateRanges()
+    return failureIn(await votes) ?? phantom
+  }
+
+  async #validateRanges(): Promise<Failure | undefined> {
+    const { attempt, ranges } = this.#calls
+    const leftMs = this.#deadline - this.#steps.clock.now()
+    return this.#steps.validateRanges(attempt, ranges, leftMs).then(
+      (isValid) => (isValid ? undefined : { setback: 'phantom' }),
+      () => CONFLICT,
+    )
   }
 
   /** Each claim ignores the others, so that two actors can swap their values. Here they are compared with each other. */
