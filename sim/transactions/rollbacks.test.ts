@@ -2,7 +2,7 @@
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { decode } from '../../checkpoint/records/codec.ts'
-import { peerId } from '../../mesh/ids.ts'
+import { parseActorKey, peerId } from '../../mesh/ids.ts'
 import { deleteType } from '../../node/actors/admin/lifecycle.ts'
 import { Host } from '../../node/actors/host/host.ts'
 import { type Step, step } from '../../node/actors/messages/transaction-frames.ts'
@@ -183,27 +183,43 @@ test('[ownerless-log-is-final]: a participant with an old registry presumes no a
   const mesh = runtimeMesh()
   mesh.labels = GPU
   for (const name of 'abc') await mesh.add(name, {})
-  const { runtime: app, peer } = await mesh.add('users', { User })
+  /** An index would catch up by itself. */
+  class Unindexed extends Actor {
+    override state = { cents: 10 }
+    cents(): void {}
+    add(cents: number): number {
+      this.state.cents += cents
+      return this.state.cents
+    }
+  }
+  const { runtime: app, peer } = await mesh.add('users', { User: Unindexed })
   await mesh.add('orders', { Order })
-  await mesh.await(Promise.all([app.call('Order', 'x', 'add', [0]), app.call('User', 'x', 'add', [0])]))
-  await mesh.await(app.call('User', 'witness', 'add', [0]))
+  for (const name of ['x', 'witness']) await mesh.await(app.call('User', name, 'add', [0]))
   mesh.crash('orders')
-  await mesh.untilTrue(() => peer.registry!.shards.of('Order/x' as never)!.owner === null)
-  const ownerless = peer.registry!
+  const order = parseActorKey('Order/x')
+  await mesh.await(peer.command({ kind: 'shard', actor: order, owner: null }))
+  await mesh.untilTrue(() => peer.registry!.shards.of(order)?.owner === null)
+  const ownerless = peer.registry!.shards.of(order)
   await mesh.restart('orders')
+  await mesh.await(app.call('Order', 'x', 'add', [0]))
+  await mesh.clock.run(3000)
 
   const lost: string[] = []
   const mend = loseSteps(['commit', 'outcome'], lost)
   const paid = mesh.node('orders').runtime.call('Order', 'x', 'pay', ['User'])
-  await mesh.untilTrue(() => lost.includes('commit'))
+  while (!lost.includes('commit')) await mesh.clock.run(1) // The participant has not asked yet.
   // The copy stays behind until somebody asks it to catch up.
-  const behind = vi.spyOn(peer, 'registry', 'get').mockReturnValue(ownerless)
+  const { shards } = peer.registry!
+  const present = shards.of.bind(shards)
+  const behind = vi
+    .spyOn(shards, 'of')
+    .mockImplementation((key) => (key === order ? ownerless : present(key)))
   const catchUp = peer.catchUp.bind(peer)
   peer.catchUp = (ms) => {
     behind.mockRestore()
     return catchUp(ms)
   }
-  await mesh.clock.run(7000)
+  await mesh.clock.run(500)
   behind.mockRestore()
   mend()
   await mesh.await(paid)

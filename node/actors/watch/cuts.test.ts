@@ -4,6 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor, index, type Watch } from '../../index.ts'
 import { sleep } from '../../ports/timing.ts'
+import { cutsOf } from './cuts.ts'
 import { RecentCommits } from './recent-commits.ts'
 
 const NAMES = [...'abcd']
@@ -139,26 +140,29 @@ test('[busy-query-reads-cut]: actors that are created and deleted after the cut 
   expect(values.size).toBeGreaterThan(3)
 })
 
-test('[cut-follows-answers]: `fresh` has what was answered before, although the clock of the query is behind', async () => {
-  const { mesh, runtime, views, keepBusy } = await stage()
-  const watch = views.watch.calls()
-  let ofLast = 0
-  watch.subscribe(({ value }) => {
-    ofLast = value?.at(-1) ?? 0
+test('[cut-follows-answers], [cut-is-final]: a cut is above the clock of each host, and all have passed it afterwards', async () => {
+  const { mesh } = await stage()
+  const stamps = (name: string) => mesh.node(name).peer.stamps
+  const ahead = stamps('a').read() + 5000
+  stamps('a').witness(ahead)
+  const cut = await mesh.await(cutsOf(mesh.node('c').peer, mesh.node('c').clock)())
+  expect(cut).toBeGreaterThan(ahead)
+  expect([...'abc'].map((name) => stamps(name).read())).toEqual([cut, cut, cut])
+})
+
+test('[cut-is-final]: a cut waits for a decision that moves rows, and that no index can find yet', async () => {
+  const { mesh, runtime } = await stage()
+  mesh.lose(['append'], mesh.hostOf('Purse/a'))
+  const added = runtime.transactions.run((tx) => tx.actor(Purse, 'a').add(1))
+  await mesh.clock.run(100)
+  let isTaken = false
+  const taking = cutsOf(mesh.node('c').peer, mesh.node('c').clock)().then(() => {
+    isTaken = true
   })
-  let given = TOTAL / NAMES.length
-  const busy = keepBusy(1500, async (n) => {
-    const { stamps } = mesh.node(mesh.hostOf('Purse/d')).peer
-    stamps.witness(stamps.read() + 50)
-    await runtime.ref(Purse, NAMES[n % 3]!).give('d', 1)
-    given++
-  })
-  for (let n = 0; n < 5; n++) {
-    const before = given
-    await mesh.await(watch.fresh())
-    expect(ofLast).toBeGreaterThanOrEqual(before)
-  }
-  await mesh.await(busy)
+  await mesh.clock.run(200)
+  expect(isTaken).toBe(false)
+  mesh.lose([])
+  await mesh.await(Promise.all([added, taking]))
 })
 
 test('[missing-image-shows]: values stay whole and go on while their inputs move and fail over', async () => {
