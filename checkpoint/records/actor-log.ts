@@ -467,6 +467,12 @@ export class ActorLog implements RecordSource {
       // Indexes learn from the feed which rows are held, and when they are free again [prepared-keys-hold-index].
       else if (kind === 'prepared' ? detail.moves : kind === 'resolved' && prepared?.moves)
         this.#changedAt = this.#sequence + 1
+      else if (kind === 'decided')
+        invariant(
+          detail === this.#sequence + 1,
+          'a decision has the number of its record',
+          this.#options.owner,
+        )
     this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags: this.#tags() }, deferred)
     if (taskQueue[0]?.[0] !== 'delivered') this.#changed = this.#sequence
     if (call !== undefined) this.calls.settle(call, this.#sequence)

@@ -45,7 +45,7 @@ class Purse extends Actor {
     this.put(-5)
   }
   /** These run the code of the test: as a transaction, as one that only reads, and as an ordinary method. */
-  async run(script: number, _note?: string): Promise<unknown> {
+  async run(script: number): Promise<unknown> {
     return scripts[script]!(this)
   }
   async look(script: number): Promise<unknown> {
@@ -261,12 +261,11 @@ describe('the commit', () => {
     expect(await at.coins('c')).toEqual([11])
   })
 
-  test('[decision-stays-until-applied]: a repeat with other arguments is not answered earlier', async () => {
+  test('[decision-stays-until-applied]: the repeat of a nested call is not answered earlier', async () => {
     const at = await stage()
     at.hold('commit b', 'outcome a')
     const give = script((a) => a.purse('b').put(5))
-    let runs = 0
-    const given = at.purse('c').plain(script((c) => c.purse('a').run(give, `run ${++runs}`)))
+    const given = at.purse('c').plain(script((c) => c.purse('a').run(give)))
     const seen = watch(given)
     await at.arrival('commit b')
     await at.mesh.await(at.app.restart(Purse, 'c', { force: true }))

@@ -13,7 +13,7 @@ let afterAdd: (() => unknown) | undefined
 const keys: string[] = []
 
 class Book extends Actor {
-  static readonly options = { readOnly: ['lines', 'quote'] }
+  static readonly options = { readOnly: ['lines', 'quote'], transactions: ['transfer'] }
   override state = { lines: [] as string[] }
   lines(): string[] {
     return this.state.lines
@@ -38,6 +38,10 @@ class Book extends Actor {
   addOrFail(line: string, _note: unknown): void {
     if (keys.push(line) === 1) throw new Error('busy')
     this.add(line)
+  }
+  async transfer(): Promise<void> {
+    this.add('sent')
+    await this.context.actor(Book, 'shop').addOrFail('paid', 30)
   }
   hang(): Promise<unknown> {
     return aborted(this.context)
@@ -217,6 +221,15 @@ describe('[earlier-tries-are-stored]: after a crash of both actors, a call that 
     expect(keys).toEqual(['paid', 'paid'])
   })
 
+  test('does so as a transaction, too', async () => {
+    const twice: typeof work = async ({ actor }) => {
+      const bank = actor(Book, 'lock')
+      await bank.add('open')
+      await bank.transfer().catch(() => bank.transfer())
+    }
+    expect(await crashing('alarm', twice, 1)).toEqual({ shop: 'paid', lock: 'open,sent', errors: [] })
+  })
+
   test('is not made a third time with other arguments', async () => {
     const ended = await crashing('alarm', payTwice(Math.random), 1)
     expect(ended).toMatchObject({ shop: 'paid', errors: ['AMBIGUOUS_RERUN'] })
@@ -229,6 +242,20 @@ test('with a key for each item, a rerun may change the items and their order', a
       await actor(Book, 'shop').with({ idempotencyKey: item }).add(item, new Date())
   })
   expect(ended).toMatchObject({ shop: 'a,b,c', errors: [] })
+})
+
+test('the retry of an ambiguous step makes all its calls anew', async () => {
+  const { mesh, end } = await start(
+    'step',
+    async (context, run) => {
+      await context.actor(Book, 'shop').add(`run ${run}`)
+      if (run === 1) await aborted(context)
+    },
+    { timeoutMs: 2000 },
+  )
+  expect(await end('10s')).toMatchObject({ shop: 'run 1', errors: ['AMBIGUOUS_RERUN'] })
+  await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
+  expect(await end('10s')).toMatchObject({ shop: 'run 1,run 3', errors: [] })
 })
 
 test('equal arguments are found in any order, at every depth', async () => {

@@ -265,6 +265,14 @@ export class Execution {
     this.#record(changes, patches, () => this.#init.log.commit(patches, undefined, changes, false, did))
   }
 
+  /** [earlier-tries-are-stored]. Call it before you rely on the number of the call's own record. */
+  recordEarlierTries({ frame }: Job): void {
+    if (frame.id.path === '') return
+    const { log } = this.#init
+    for (const tried of earlierTries(log, frame))
+      log.commit(undefined, tried, [], false, `#tried ${frame.method}`)
+  }
+
   /** Counts a transaction's lock as a running write, until `ended`. */
   async occupy(turn: Job, ended: Promise<void>): Promise<void> {
     await this.#busy(() => ended, turn, true)
@@ -695,9 +703,7 @@ export class Execution {
     const line = job.frame.method === RESTORE ? lineOfRestore(log, this.#init.services) : ending?.line
     const changes = [...taskQueue.settled(), ...added]
     if (ending !== undefined) changes.push(...ending.changes)
-    if (id.path !== '')
-      for (const tried of earlierTries(log, job.frame))
-        log.commit(undefined, tried, [], false, `#tried ${job.frame.method}`)
+    this.recordEarlierTries(job)
     log.keys?.forget(this.#init.services.taskQueue.clock.wall())
     if (log.absence === 'provisional') this.#comeIntoBeing()
     const isKnown = left || added.length > 0 || !hasCaller(job) || job.endClaim !== undefined

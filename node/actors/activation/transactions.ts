@@ -146,6 +146,7 @@ export class Transactions {
     }
     const { patches, tasks, method } = branch.changes
     const { writers } = voting
+    execution.recordEarlierTries(job)
     const stamp = services.mesh.stamps.read()
     if (own.writes > 0) services.commits.add(entry.key, stamp, log)
     const decision: TaskQueueChange[] =
