@@ -76,6 +76,15 @@ test('the first index of a type waits for an unfit state, of which it has no row
   expect(await open('eve', 'Ada@x')).toBe('ok')
 })
 
+test('so does an index that has missed the last change of an unfit state', async () => {
+  const { mesh, open } = await stage(1)
+  await mesh.advance('5 seconds')
+  for (const email of ['first@x', 'last@x']) await open('ada', email, 'Ada')
+  await mesh.crash(...mesh.peers)
+  await mesh.restart(mesh.peers[0]!, { actors: { Account: release({ version: 1, migrate: picky }) } })
+  expect(await open('eve', 'last@x')).toMatch(/^INDEX_NOT_READY/)
+})
+
 test('so does a changed function that throws for a state with a value', async () => {
   const { mesh, open, deploy } = await stage(1)
   await mesh.advance('5 seconds')

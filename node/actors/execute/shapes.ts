@@ -28,7 +28,7 @@ export interface ShapesInit {
   readonly strayed: (actor: ActorKey, error: unknown) => void
 }
 
-const QUARANTINED = 'its start is quarantined'
+export const QUARANTINED = 'its start is quarantined'
 
 interface Shape {
   /** Of the first object's fields. It never changes, because another one would begin another pass. */

@@ -29,7 +29,7 @@ import { within } from '../../ports/timing.ts'
 import { ByteSemaphore } from '../../scheduling/byte-semaphore.ts'
 import type { Conversion } from '../activation/converter.ts'
 import { keptEntriesOf } from '../activation/kept-entries.ts'
-import { UnfitState } from '../execute/migration.ts'
+import { SKIPPED, UnfitState } from '../execute/migration.ts'
 import type { Resident } from '../host/residents.ts'
 import {
   type Mention,
@@ -83,6 +83,8 @@ export interface Content {
   readonly owner?: string | undefined
   /** Why the state does not have the shape of the owner's class. */
   readonly unfit?: string | undefined
+  /** With `unfit`, for `rows`: its last change may be only the mark of [skipped-state-returns]. */
+  readonly isSkipped?: boolean | undefined
   /** For a `read`: to the reader's older version, by the owner's `downgrade`. */
   readonly wasConverted?: boolean | undefined
 }
@@ -106,6 +108,7 @@ const content = object<Content>({
   owner: optional(text()),
   unfit: optional(text()),
   wasConverted: optional(flag),
+  isSkipped: optional(flag),
 })
 const answers = list(
   nullable(tuple<Latest>(count, count, optional(content), optional(count), optional(rowMoves))),
@@ -507,7 +510,7 @@ export class FeedService {
     }
     if (want.kind !== 'rows')
       return addTo(wave, { version, state: encoded(), unfit, owner: info && mesh.boot })
-    if (unfit !== undefined) return { version, unfit }
+    if (unfit !== undefined) return { version, unfit, isSkipped: stored.fields.includes(SKIPPED) }
     const rows = want.indexes.map(([name]): ActorRows | null => {
       const index = info?.indexes.find((each) => each.name === name)
       if (index === undefined) return null

@@ -6,7 +6,7 @@
 // - [one-function-per-claim] A unique key is free only if all rows are from the definition that has made the key. The same
 //   holds for a range that a transaction reads.
 // - [unknown-key-may-be-any] Nor is a key free while an actor has failed whose rows are from another definition, or whose
-//   unfit state has no rows. Its old key says nothing about its new one, so other actors take no values until it is repaired.
+//   unfit state has no rows, or is ahead of them. Its old key says nothing about its new one, so other actors take no values until it is repaired.
 // - [reordered-cursor-is-refused] A page continues only from one with the same order of rows. A release changes the keys of
 //   each replica at another time, so a cursor names that order.
 // - [duplicates-are-shown] Actors that share a key of a unique index are named in its status and in the log.

@@ -130,7 +130,7 @@ export const doubtfulIn = ({ keepers }: StoredIndex, definition: string): number
 
 /** Undefined for an actor that has not failed, or is known to have had no keys. */
 function keeperOf({ isAdded }: StoredIndex, made: Made | undefined): string | undefined {
-  const hadKeys = made?.entries ? !isSame(made.entries, NO_ENTRIES) : !isAdded
+  const hadKeys = made?.entries ? made.keptBy === UNKNOWN || !isSame(made.entries, NO_ENTRIES) : !isAdded
   return made?.maker === FAILED && hadKeys ? made.keptBy : undefined
 }
 
@@ -532,8 +532,10 @@ const isAlike = (a: Made | undefined, b: Made | undefined): boolean =>
 /** [unfit-keeps-rows] */
 const keeping = (old: Made | undefined, made: Made): Made =>
   old?.entries !== undefined && (made.maker === FAILED || made.maker === UNKNOWN)
-    ? { ...made, shape: old.shape, entries: old.entries, keptBy: old.keptBy ?? old.maker }
+    ? { ...made, shape: old.shape, entries: old.entries, keptBy: keptByAfter(old, made) }
     : made
+
+const keptByAfter = (old: Made, { isAhead }: Made): string => (isAhead ? UNKNOWN : (old.keptBy ?? old.maker))
 
 function tally(index: StoredIndex, made: Made | undefined, by: 1 | -1): void {
   if (made === undefined) return

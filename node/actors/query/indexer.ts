@@ -9,6 +9,7 @@ import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
 import { type ActorKey, actorKey, nameOfActor } from '../../../mesh/ids.ts'
 import { CursorExpiredError } from '../../api/errors.ts'
 import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
+import { QUARANTINED } from '../execute/shapes.ts'
 import {
   type KeptRows,
   NAMES_PER_BATCH,
@@ -198,7 +199,7 @@ export class Indexer {
         const items = found.map((latest) => ({ actor: some.shift()!, latest: latest! }))
         if (items.some(({ latest: [, , , committed = 0] }) => committed >= cut)) return undefined
         while (items.length > 0) {
-          const made = await this.#updatesOf(replicas, items)
+          const made = await this.#updatesOf(replicas, items, false)
           items.splice(0, made.length)
           updates.push(...made)
           bytes += made.reduce((sum, update) => sum + bytesIn(update), 0)
@@ -350,7 +351,7 @@ export class Indexer {
         await this.#committed.write(items, clock.now(), async () => {
           let done = 0
           do {
-            const updates = await this.#updatesOf(this.#replicas, items.slice(done))
+            const updates = await this.#updatesOf(this.#replicas, items.slice(done), !isFilling)
             done += updates.length
             await this.#apply(updates, done === items.length ? cursor : undefined)
           } while (done < items.length)
@@ -367,16 +368,17 @@ export class Indexer {
     return changes
   }
 
-  /** For the first items, because small states can have large rows [write-has-few-bytes]. */
+  /** For the first items, because small states can have large rows [write-has-few-bytes]. `areChanges`: since their last rows. */
   async #updatesOf(
     replicas: readonly IndexReplica[],
     items: readonly { actor: ActorKey; latest: Latest }[],
+    areChanges: boolean,
   ): Promise<readonly ActorUpdate[]> {
     const updates: (readonly [string, Made[] | undefined, ActorUpdate[2]])[] = []
     for (let bytes = 0; updates.length < items.length && bytes < WRITE_BYTES; ) {
       const { actor, latest } = items[updates.length]!
       const [, , content, , held] = latest
-      updates.push([nameOfActor(actor), content && (await this.#madeOf(replicas, actor, content)), held])
+      updates.push([nameOfActor(actor), content && (await this.#madeOf(replicas, actor, content, areChanges)), held])
       bytes += bytesIn(updates.at(-1)!)
     }
     for (const [i, replica] of replicas.entries()) {
@@ -394,23 +396,31 @@ export class Indexer {
     return updates
   }
 
-  async #madeOf(replicas: readonly IndexReplica[], actor: ActorKey, content: Content): Promise<Made[]> {
+  async #madeOf(
+    replicas: readonly IndexReplica[],
+    actor: ActorKey,
+    content: Content,
+    isChange: boolean,
+  ): Promise<Made[]> {
     const { shapes, type } = this.#init
     const { shape = 0, unfit, state } = content
     const why =
       unfit ?? (state?.[0].length === 0 ? 'its state is too large to be sent to another host' : undefined)
     const stored = state && !why ? decodeState(this.#init, actor, content) : undefined
     const own = stored && (await shapes.canUse(type, actor, stored)) ? stored.state : undefined
+    // Unlike a function that throws, such a state may have keys [unknown-key-may-be-any].
+    const unread = { maker: FAILED, keptBy: UNKNOWN, isAhead: isChange && !content.isSkipped }
     return replicas.map(({ info }, n) => {
       const given = content.rows?.[n]
       const rows = own && given?.[0] !== info.definition ? rowsOf(shapes, info, actor, own) : given
       if (!rows)
         return {
-          ...(why ? { maker: FAILED, keptBy: UNKNOWN } : { maker: UNKNOWN }),
+          ...(why ? unread : { maker: UNKNOWN }),
           shape,
           why: why ?? 'no host with this index has converted its state yet',
         }
       const [maker, entries] = rows
+      if (entries === QUARANTINED) return { ...unread, shape, why: entries }
       return typeof entries === 'string' ? { maker: FAILED, shape, why: entries } : { maker, shape, entries }
     })
   }
@@ -506,7 +516,7 @@ export class Indexer {
       for await (const found of this.#feed.latest(actors, { want, isBackground: this.isServing })) {
         const items = found.map((latest) => ({ actor: actors[read++]!, latest: latest! }))
         while (items.length > 0) {
-          const updates = await this.#updatesOf(replicas, items)
+          const updates = await this.#updatesOf(replicas, items, false)
           items.splice(0, updates.length)
           if (await table.differs(stored, updates)) await this.#inTurn(() => replace(updates))
         }

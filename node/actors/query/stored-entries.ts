@@ -19,8 +19,10 @@ export interface Made {
   readonly entries?: Uint8Array | undefined
   /** Why the actor has failed, or is unknown. */
   readonly why?: string | undefined
-  /** For an actor that has failed: the definition that has made its kept entries, or `UNKNOWN` if its state is unfit and it has none. */
+  /** For an actor that has failed: the definition that has made its kept entries, or `UNKNOWN` if they may not be those of its state. */
   readonly keptBy?: string | undefined
+  /** Never stored: the state is unfit, and has changed since the old entries were made. */
+  readonly isAhead?: boolean
 }
 
 /** Its `entries` are only the first piece of so many `bytes`. */
