@@ -160,6 +160,10 @@ test('waiting work lets its actor sleep, and can be cancelled', async () => {
   bank.isOpen = true
   await deploy(100, raised())
   await mesh.advance('1 day')
+  for (const way of ['alarm', 'workflow']) {
+    await call(way, 'charged')
+    expect(mesh.node.actor('Account', way).status()?.cause).toContain('migrateWork')
+  }
   expect(lines.filter((line) => line.includes('waits for another release'))).toHaveLength(2)
   expect([await call('alarm', 'cancel'), await call('workflow', 'cancel')]).toEqual([
     [true, false],

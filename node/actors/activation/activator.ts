@@ -94,7 +94,7 @@ export class Activator {
     const health = living?.taskQueue.health
     if (log.wasLost && entry.crashes && health?.haltedBy === '' && health.countedCrashes < entry.restarts)
       this.#record({ ...afterFailure(health, entry.key, info, ''), countedCrashes: entry.restarts })
-    void services.reports.status(entry, log.now)
+    this.#report(entry, log.now)
   }
 
   /** Rejects only if the signal is aborted. */
@@ -152,6 +152,12 @@ export class Activator {
     return convertFor(services, entry, { method: START.method }, () =>
       creatingCallFor(info, frame, services.makeRef),
     )
+  }
+
+  /** An actor that has slept with held work still has that work, so its notice stays. */
+  #report(entry: ActorEntry, log: ActorLog | undefined): void {
+    const { reports, taskQueue } = this.#init.services
+    if (!taskQueue.sleepers.hasHeld(entry.key)) void reports.status(entry, log)
   }
 
   take(): LiveActor {
@@ -326,7 +332,7 @@ export class Activator {
     const { restored } = live
     this.#servedAt = services.clock.now()
     jobs.report('')
-    void services.reports.status(entry, live.log)
+    this.#report(entry, live.log)
     if (live.log.taskQueue.health.failures > 0)
       services.clock.setTimer(STEADY_MS, () => {
         if (delegate.live === live) this.#record(forgiven(live.log.taskQueue.health))

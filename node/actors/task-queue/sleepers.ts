@@ -64,6 +64,10 @@ export class Sleepers {
     return this.#notes.get(actor)?.dueAt
   }
 
+  hasHeld(actor: ActorKey): boolean {
+    return this.#notes.get(actor)?.hasHeld === true
+  }
+
   add(actor: ActorKey, { dueAt, places, sends, stalled, hasHeld = false }: SleepNote): void {
     if (places.length + sends === 0 && !hasHeld) {
       const [oldest] = this.#replayed.add(actor)

@@ -90,7 +90,7 @@ export class WorkflowRuns implements WorkflowRunner {
       const places = claims.get(key) ?? []
       claims.delete(key)
       this.#makeDormant(workflow, places)
-      // A start has cleared the notice of a held workflow, and only its run brings that back.
+      // Only a run shows which workflows are held. A dormant one would count as due.
       if (note.hasHeld || !onlyWaits(workflow, places)) this.#rouse(id)
     }
     for (const place of [...claims.values()].flat()) place.free()
