@@ -89,7 +89,7 @@ export class Activator {
 
   /** Counts a crash of the former owner against `maxRestarts`, if the actor was awake there. */
   loaded(): void {
-    const { info, services, log } = this.#init
+    const { info, log } = this.#init
     const { entry, living } = log
     const health = living?.taskQueue.health
     if (log.wasLost && entry.crashes && health?.haltedBy === '' && health.countedCrashes < entry.restarts)

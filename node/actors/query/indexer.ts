@@ -378,7 +378,11 @@ export class Indexer {
     for (let bytes = 0; updates.length < items.length && bytes < WRITE_BYTES; ) {
       const { actor, latest } = items[updates.length]!
       const [, , content, , held] = latest
-      updates.push([nameOfActor(actor), content && (await this.#madeOf(replicas, actor, content, areChanges)), held])
+      updates.push([
+        nameOfActor(actor),
+        content && (await this.#madeOf(replicas, actor, content, areChanges)),
+        held,
+      ])
       bytes += bytesIn(updates.at(-1)!)
     }
     for (const [i, replica] of replicas.entries()) {
