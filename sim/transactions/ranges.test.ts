@@ -1,6 +1,7 @@
 // Transactions that read ranges of an index.
 
 import { describe, expect, test } from 'vitest'
+import { MemoryTable } from '../../checkpoint/store/sorted-table.ts'
 import { Actor } from '../../node/api/actor.ts'
 import { index } from '../../node/api/indexes.ts'
 import type { Transaction } from '../../node/api/transactions.ts'
@@ -182,12 +183,31 @@ test('pages and counts show the changes of their own transaction', async () => {
   })
 })
 
-test('[ranges-validate-after-prepare], [older-awaits-younger]: one of many rivals gets a free value', async () => {
+test('[ranges-validate-after-prepare]: one of many rivals gets a free value', async () => {
   const { mesh, runtime, row } = await stage()
   const rivals = Array.from({ length: 30 }, (_, n) => row(`rival ${n}`))
   await mesh.await(Promise.all(rivals.map((rival) => rival.set(null))))
   await mesh.await(Promise.all(rivals.map((rival) => rival.setIfFree(7))), 1000)
   expect(await mesh.await(runtime.index(Row, 'value').count({ prefix: [7] }))).toBe(1)
+})
+
+test('[older-awaits-younger]: of two that commit at the same time, one needs no second attempt', async () => {
+  const { mesh, runtime } = await stage()
+  for (let value = 10; value < 30; value++) {
+    const mayCommit = Promise.withResolvers<void>()
+    let attempts = 0
+    const take = (name: string) =>
+      runtime.transactions.run(async (tx) => {
+        attempts++
+        if ((await values(tx).count({ prefix: [value] })) === 0) await tx.actor(Row, name).set(value)
+        await mayCommit.promise
+      })
+    const both = Promise.all([take('x'), take('y')])
+    await mesh.clock.run(200)
+    mayCommit.resolve()
+    await mesh.await(both)
+    expect(attempts).toBe(3)
+  }
 })
 
 describe('a transaction runs again', () => {
@@ -262,12 +282,13 @@ test('[one-function-per-claim]: a transaction reads no mix of two versions of an
       value: index(({ value }: RowState) => value !== null && { key: [-value] }, { version: 1 }),
     }
   }
-  const { mesh, runtime: old } = await stage('a')
+  const [mesh, table] = [runtimeMesh(), new MemoryTable()]
+  const { runtime: old } = await mesh.add('a', [Row], { rows: table })
   const rows = Array.from({ length: 1500 }, (_, n) => `${n}`) // Fewer would get their new rows before the index serves.
   await mesh.await(Promise.all(rows.map((name) => old.ref(Row, name).set(7))))
   await mesh.await(old.index(Row, 'value').count())
   mesh.crash('a')
-  const { runtime } = await mesh.add('a', [Negated])
+  const { runtime } = await mesh.add('a', [Negated], { rows: table })
   const count = (tx: Transaction) => tx.index(Negated, 'value').count({ prefix: [-7] })
   expect(await mesh.await(runtime.transactions.run(count))).toBe(rows.length)
 })
