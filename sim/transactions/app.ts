@@ -95,7 +95,10 @@ export function typesOf(version: 0 | 1, isSlow: () => Promise<void>, hasClerk: b
   }
 
   if (version === 1)
-    Object.assign(List, { migrate: ({ items }: { items: string[] }) => ({ entries: items }) })
+    Object.assign(List, {
+      migrate: ({ items }: { items: string[] }) => ({ entries: items }),
+      migrateWork: { 0: 'unchanged' },
+    })
 
   /** Seats change hands, but each always has exactly one holder. A guest exists only while it holds one. */
   class Guest extends Actor<{ seat: string }> {
