@@ -14,7 +14,7 @@ interface RowState {
 
 class Unindexed extends Actor<RowState> {
   static readonly actorName = 'Row'
-  static readonly options = { readOnly: ['get'], transactions: ['setIfFree'] } as const
+  static readonly options = { readOnly: ['get'], transactions: ['setIfFree', 'removeAndCount'] } as const
   override state: RowState = { value: null, note: '' }
 
   get(): number | null {
@@ -26,6 +26,10 @@ class Unindexed extends Actor<RowState> {
   remove(): void {
     this.context.deleteSelf()
   }
+  async removeAndCount(): Promise<number> {
+    this.remove()
+    return this.context.index('Row', 'value').count()
+  }
   async setIfFree(value: number): Promise<void> {
     if ((await this.context.index('Row', 'value').count({ prefix: [value] })) === 0) this.set(value)
   }
@@ -34,6 +38,12 @@ class Unindexed extends Actor<RowState> {
 class Row extends Unindexed {
   static readonly indexes = {
     value: index(({ value, note }: RowState) => value !== null && { key: [value], value: note }),
+  }
+}
+
+class Negated extends Unindexed {
+  static readonly indexes = {
+    value: index(({ value }: RowState) => value !== null && { key: [-value] }, { version: 1 }),
   }
 }
 
@@ -183,6 +193,26 @@ test('pages and counts show the changes of their own transaction', async () => {
   })
 })
 
+test('a method that has deleted its own actor does not count it', async () => {
+  const { mesh, row } = await stage()
+  expect(await mesh.await(row('x').removeAndCount())).toBe(1)
+})
+
+test('own rows never come from another version of the index', async () => {
+  const { mesh, runtime: old } = await stage('a')
+  const { runtime } = await mesh.add('new', [Negated])
+  await mesh.await(runtime.index(Negated, 'value').count())
+  expect(mesh.hostOf('Row/x')).toBe('a')
+  const setAndCount = async (tx: Transaction) => {
+    await tx.actor(Negated, 'x').set(7)
+    return tx.index(Negated, 'value').count({ prefix: [-7] })
+  }
+  await expect(mesh.await(runtime.transactions.run(setAndCount))).rejects.toMatchObject({
+    code: 'INDEX_NOT_READY',
+  })
+  expect(await mesh.await(old.ref(Row, 'x').get())).toBe(1)
+})
+
 test('[ranges-validate-after-prepare]: one of many rivals gets a free value', async () => {
   const { mesh, runtime, row } = await stage()
   const rivals = Array.from({ length: 30 }, (_, n) => row(`rival ${n}`))
@@ -222,6 +252,18 @@ describe('a transaction runs again', () => {
     expect(await runsOf(sevens, () => mesh.await(visit()))).toEqual([0, 0])
   })
 
+  test.each([
+    ['page', false, 'y'],
+    ['page', true, 'x'],
+    ['counts', false, 'y'],
+    ['counts', true, 'x'],
+  ] as const)('if the only row that followed its %s is gone (reverse: %s)', async (kind, reverse, name) => {
+    const { mesh, row, runsOf } = await stage()
+    const hasMore = async (tx: Transaction) =>
+      (await values(tx)[kind]({ limit: 1, reverse })).next !== undefined
+    expect(await runsOf(hasMore, () => mesh.await(row(name).remove()))).toEqual([true, false])
+  })
+
   test('if an actor in its range was deleted, or imported', async () => {
     const { mesh, runtime, runsOf } = await stage()
     const all = (tx: Transaction) => values(tx).count()
@@ -251,13 +293,29 @@ describe('a transaction runs again', () => {
     expect(await runsOf(sevens, () => mesh.await(row('x').set(7)))).toEqual([0, 1])
   })
 
+  test('if a migration has moved a row', async () => {
+    class InCents extends Row {
+      static readonly version = 1
+      static migrate = (state: RowState): RowState => ({ ...state, value: state.value! * 100 })
+    }
+    const { mesh, row, runsOf } = await stage('a')
+    await mesh.add('new', [InCents])
+    const migrate = async (): Promise<void> => {
+      await mesh.await(mesh.move('Row/x', 'new'))
+      await mesh.untilTrue(() => mesh.hostOf('Row/x') === 'new')
+      expect(await mesh.await(row('x').get())).toBe(100)
+    }
+    expect(await runsOf((tx) => values(tx).count({ prefix: [1] }), migrate)).toEqual([1, 0])
+  })
+
   test('but not for rows beyond its page or its range, nor for the value of a row that it has counted', async () => {
     const { mesh, row, runsOf } = await stage()
+    await mesh.await(row('p').set(4))
     const read = async (tx: Transaction) => [
       namesIn(await values(tx).page({ limit: 1 })),
-      await values(tx).count({ prefix: [2] }),
+      await values(tx).count({ prefix: [4] }),
     ]
-    const elsewhere = () => mesh.await(Promise.all([row('z').set(3), row('y').set(2, 'edited')]))
+    const elsewhere = () => mesh.await(Promise.all([row('z').set(3), row('p').set(4, 'edited')]))
     expect(await runsOf(read, elsewhere)).toEqual([['x', 1]])
   })
 })
@@ -277,11 +335,6 @@ test('[mark-before-read]: a change that is not yet durable at the mark is in the
 })
 
 test('[one-function-per-claim]: a transaction reads no mix of two versions of an index', async () => {
-  class Negated extends Unindexed {
-    static readonly indexes = {
-      value: index(({ value }: RowState) => value !== null && { key: [-value] }, { version: 1 }),
-    }
-  }
   const [mesh, table] = [runtimeMesh(), new MemoryTable()]
   const { runtime: old } = await mesh.add('a', [Row], { rows: table })
   const rows = Array.from({ length: 1500 }, (_, n) => `${n}`) // Fewer would get their new rows before the index serves.

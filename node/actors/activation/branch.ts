@@ -22,6 +22,7 @@ import { NO_ARGUMENTS } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
 import { Draft } from '../execute/draft.ts'
 import type { Outcome } from '../execute/executor.ts'
+import { encodeEntries } from '../execute/index-entries.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import {
@@ -34,6 +35,7 @@ import {
   type Vote,
   YES,
 } from '../messages/transaction-frames.ts'
+import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { CONFLICT, type Failure, fatal, TransactionCalls } from '../transaction/calls.ts'
 import { OF_APP } from '../transaction/coordinator.ts'
@@ -90,6 +92,8 @@ export class Branch {
   #phase: 'open' | 'voting' | 'prepared' | 'ended' = 'open'
   /** The one call that may change the actor now. */
   #writer: Job | undefined
+  /** The changes of the task queue that its method has made so far. */
+  #writerTasks: TaskQueueDraft | undefined
   /** All methods that have run here, or still do. */
   readonly #runs = new Map<Job, TransactionCalls>()
   /** For copies of a call that the network delivers late. */
@@ -254,6 +258,7 @@ export class Branch {
       if (calls.failure) return undefined
       const [stored, isRead] = [changes.taskQueue, this.#isRead(frame) && !alarm]
       const draft = isRead ? undefined : taskQueue.draft(alarm, stored)
+      if (draft) this.#writerTasks = draft
       const [base, scope] = [changes.version, calls.begin(deadline)]
       const own = this.#withoutMethod(frame, calls, draft?.changes)
       outcome = own ?? (await execution.runJoined(job, { calls, base, stored, draft, scope }))
@@ -272,6 +277,7 @@ export class Branch {
       if (error instanceof TransactionLimitError) calls.fail(fatal(error))
       outcome = { error: toFrame(error) }
     }
+    if (this.#writer === job) this.#writerTasks = undefined
     calls.add(this.participant(writes))
     return calls.failure ? undefined : outcome
   }
@@ -308,7 +314,7 @@ export class Branch {
 
   /** Answers a step of this branch's attempt. */
   vote(step: Step): Vote | Promise<Vote> {
-    if (step.kind === 'rows') return { ...YES, rows: this.#rows(step.index) }
+    if (step.kind === 'rows') return { ...YES, rows: this.#rows(step) }
     if (!('token' in step) || !this.fits(step)) return NO
     if (step.kind === 'claim') {
       this.#claiming ??= this.#claim(step.partners)
@@ -322,10 +328,12 @@ export class Branch {
     return proof.then(() => YES)
   }
 
-  #rows(index: string): Uint8Array | undefined {
+  #rows(asked: Extract<Step, { kind: 'rows' }>): Uint8Array | undefined {
+    if (this.#writer && this.#writerTasks?.changes.some(([kind]) => kind === 'deleted'))
+      return encodeEntries(new Map())
     const draft = this.#writer && this.#runs.get(this.#writer)?.draft
     return this.changes.rows(
-      index,
+      asked,
       draft instanceof Draft && !draft.isOver ? (draft.state as object) : undefined,
     )
   }

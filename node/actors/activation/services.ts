@@ -70,8 +70,8 @@ export interface PreparedBy {
 
 /** Tells the transactions that have read a range of the changes at this host (../query/range-reads.ts). */
 export interface MoveLogs {
-  /** See {@link ActorLogOptions.observe}. */
-  observe(actor: ActorKey, log: ActorLog): (() => void) | undefined
+  /** See {@link ActorLogOptions.observe}. `isConversion`: the change brings the state into the shape of another class. */
+  observe(actor: ActorKey, log: ActorLog, isConversion?: boolean): (() => void) | undefined
   /** For moves that `observe` does not find: those of a prepared entry, and of a state that is replaced as a whole. */
   add(actor: ActorKey, moves: RowMoves, prepared?: PreparedBy): void
 }

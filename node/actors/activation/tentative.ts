@@ -11,6 +11,7 @@ import { difference, encodePatch } from '../execute/diff.ts'
 import { type Version, versionOf } from '../execute/executor.ts'
 import { encodeEntries, entriesIn, stateAfter } from '../execute/index-entries.ts'
 import type { CallFrame } from '../messages/frames.ts'
+import type { ReadRange } from '../messages/query-requests.ts'
 import { changesTooMuch, MOST_CHANGE_BYTES } from '../transaction/limits.ts'
 import { shrinks } from './full-disk.ts'
 import { type IndexKeys, keysOf } from './index-checks.ts'
@@ -140,13 +141,18 @@ export class Tentative {
    * The actor's encoded entries in that index, or undefined if it keeps the stored ones. `running`: the state of a method that has
    * not returned yet. Throws IndexNotReadyError.
    */
-  rows(index: string, running: object | undefined): Uint8Array | undefined {
+  rows(
+    { index, definition }: Pick<ReadRange, 'index' | 'definition'>,
+    running: object | undefined,
+  ): Uint8Array | undefined {
     const { entry, info, services } = this.#parts
-    const declared = info.indexes.find((each) => each.name === index)
+    const declared = info.indexes.find(
+      (each) => each.name === index && each.definition === (definition ?? each.definition),
+    )
     if (!running && !this.exists) return encodeEntries(new Map())
     if (declared === undefined && (running || this.writes > 0))
       throw new IndexNotReadyError(
-        `the transaction reads ${info.name}.indexes.${index}, and changes ${entry.key}, whose host lacks that index. Try it again when the deployment has reached all hosts`,
+        `the transaction reads ${info.name}.indexes.${index}, and changes ${entry.key}, whose host lacks that index, or has another version of it. Try it again when the deployment has reached all hosts`,
       )
     const origin = currentScope()?.origin ?? { actor: entry.key, method: this.method }
     const by = { origin, strayed: (error: unknown) => services.strayed(entry, error) }

@@ -113,8 +113,8 @@ export interface InTransaction {
   join(call: NestedCall): JoinedCall
   /** The time of this query counts as waiting, and not as that of slow code. */
   waitFor<Result>(query: Promise<Result>): Promise<Result>
-  /** The rows in that index of the actors that the transaction has changed. */
-  changedRows(type: string, index: string): Promise<readonly OwnRows[]>
+  /** The rows in that index of the actors that the transaction has changed. `definition`: that of the reader's class. */
+  changedRows(type: string, index: string, definition: string | undefined): Promise<readonly OwnRows[]>
   /** The commit checks that no other call has moved a row in that range. */
   addRange(read: RangeRead): void
 }

@@ -61,13 +61,13 @@ export function placeIn(selection: Selection, row: Pick<IndexRow, 'key' | 'name'
   return hasRest(selection, prefix, rest) ? textOfPosition([rest, prefix]) : undefined
 }
 
-/** The part of a selection on which its result depends. `next`: where its page has ended, if more rows follow. */
-export function coveredBy(selection: Selection, next: Position | undefined): Selection {
-  if (next === undefined) return selection
+/** The part of a selection on which its result depends. `following`: the first row after its page, without which that would be the last page. */
+export function coveredBy(selection: Selection, following: Position | undefined): Selection {
+  if (following === undefined) return selection
   const { from, to, reverse } = selection
   return reverse
-    ? { ...selection, from: later(from, next[0]) }
-    : { ...selection, to: earlier(to, next[0] + END) }
+    ? { ...selection, from: later(from, following[0]) }
+    : { ...selection, to: earlier(to, following[0] + END) }
 }
 
 /** Lists no index, and so may move any row. */

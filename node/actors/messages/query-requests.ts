@@ -235,8 +235,8 @@ export interface QueryAnswer extends IndexStatus {
   readonly kept?: readonly (KeptRows | null)[]
   /** With a page: the names of its order, for its cursor. */
   readonly orders?: readonly number[]
-  /** With a page that has not reached the end of its selection: the position of its last row. */
-  readonly next?: Position | undefined
+  /** With a page that has not reached the end of its selection: the position of the first row after it. */
+  readonly following?: Position | undefined
   /** This replica may have other keys than that of the page before had. */
   readonly isReordered?: boolean
   /** The result is left out, because the watch has it already. */
@@ -303,7 +303,7 @@ export const QUERY = requestType(
     failures: optional(list(object({ name: text(), why: text() }))),
     kept: optional(list(nullable(tuple<KeptRows>(name, bytes)))),
     orders: optional(orderNames),
-    next: optional(position),
+    following: optional(position),
     isReordered: optional(flag),
     isSeen: optional(flag),
     result: optional(bytes),

@@ -91,7 +91,7 @@ type Seen = Pick<Participant, 'token' | 'writes'>
 
 /** The argument of the system call `#step`, which waits in no mailbox. */
 export type Step = { readonly attempt: string } & (
-  | { readonly kind: 'rows'; readonly index: string }
+  | { readonly kind: 'rows'; readonly index: string; readonly definition?: string | undefined }
   /** `partners`: the other participants that change unique keys. */
   | ({ readonly kind: 'claim'; readonly partners: readonly ActorKey[] } & Seen)
   /** `primary`: the actor whose log will have the decision. */
@@ -163,7 +163,7 @@ export const report = object<Report>({
 })
 
 export const step = variants<Step, 'kind'>('kind', {
-  rows: { attempt: name, index: name },
+  rows: { attempt: name, index: name, definition: optional(name) },
   claim: { ...seen, partners: list(actor) },
   prepare: { ...seen, primary: actor },
   validate: seen,

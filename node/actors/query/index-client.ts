@@ -86,10 +86,10 @@ export class IndexClient implements InvokeIndex {
     const attempt = () => ranges.marks(type).catch(reasonOf)
     const [marks, own] = await Promise.all([
       persist(this.#parts, { title: this.#title, options, attempt }), // [mark-before-read]
-      transaction.changedRows(type, index),
+      transaction.changedRows(type, index, definition),
     ])
     const answer = await this.#query(selection, options, { definition, own })
-    const range = { index, definition, selection: coveredBy(selection, answer.next) }
+    const range = { index, definition, selection: coveredBy(selection, answer.following) }
     transaction.addRange({ type, range, marks })
     return this.#resultOf(answer)
   }

@@ -449,7 +449,7 @@ export class IndexService {
       const [wasWhole, wasOutdated] = [isWhole(stored), outdated()]
       const { orders: earlier, held } = stored
       const bytes = Math.min(stored.rows, rowsAtOnce(selection)) * (stored.largestRow ?? 0)
-      const { found, costMs, committed } = await this.#reads.run(bytes, () => {
+      const { found, following, costMs, committed } = await this.#reads.run(bytes, () => {
         if (selection.kind !== 'page' || maySend(this.#parts, from, bytes))
           return indexer.select(replica, asked)
         throw new Error('is sending too many large pages. Read fewer at a time')
@@ -462,15 +462,14 @@ export class IndexService {
       // [reordered-cursor-is-refused]
       if (selection.orders?.some((order) => orders.includes(order)) === false)
         return { ...status, isReordered: true }
-      const next = typeof found === 'number' ? undefined : found.next
-      const [prepared] = preparedIn(held, info, coveredBy(selection, next)) // [prepared-keys-hold-index]
+      const [prepared] = preparedIn(held, info, coveredBy(selection, following)) // [prepared-keys-hold-index]
       if (prepared !== undefined)
         throw new Error(
           `waits for the outcome of a transaction that moves the rows of ${JSON.stringify(prepared)}`,
         )
       // A value may have passed from one actor to another after the cut, and only the second state was that new.
       const isTorn = info.isUnique && hasDoubles(found) && !isDeepStrictEqual(found, before) && tries < 3
-      if (wasWhole && !isTorn) return { ...status, ...resultOf(found, costMs), orders, next, committed }
+      if (wasWhole && !isTorn) return { ...status, ...resultOf(found, costMs), orders, following, committed }
       before = found
     }
   }

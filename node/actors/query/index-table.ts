@@ -100,6 +100,12 @@ export interface StoredPage<Row = IndexRow | PrefixCount> {
   readonly next: Position | undefined
 }
 
+/** `following`: the position of the first row after a page, if there is one. */
+interface Selected {
+  readonly found: StoredPage | number
+  readonly following?: Position | undefined
+}
+
 /** What the table keeps in memory for an index. A query that takes several reads holds the lock [merge-sees-one-moment]. */
 interface OpenIndex {
   readonly lock: ReadWriteLock
@@ -276,12 +282,12 @@ export class IndexTable {
     index: StoredIndex,
     selection: Selection,
     instead: readonly ActorUpdate[] = [],
-  ): Promise<{ readonly found: StoredPage | number; readonly costMs: number }> {
+  ): Promise<Selected & { readonly costMs: number }> {
     return this.#use(async (table) => {
       const overlay = instead.length === 0 ? [] : await this.#overlayOf(index, instead)
       const rows = new IndexRows(table, `${index.n} r`, overlay)
-      const found = await this.#select(index, rows, selection)
-      return { found, costMs: rows.costMs }
+      const selected = await this.#select(index, rows, selection)
+      return { ...selected, costMs: rows.costMs }
     })
   }
 
@@ -382,17 +388,18 @@ export class IndexTable {
     })
   }
 
-  async #page(index: StoredIndex, rows: IndexRows, selection: Selection): Promise<StoredPage<IndexRow>> {
+  async #page(index: StoredIndex, rows: IndexRows, selection: Selection): Promise<Selected> {
     const { limit, prefixes } = selection
     const read = () => selectedRows(rows, selection, limit + 1)
     const found = await (prefixes.length > 1 ? this.#opened(index).lock.read(read) : read())
-    return {
+    const page = {
       rows: found.slice(0, limit).map(({ bytes }) => {
         const [name, key, value] = decodeUser(bytes, this.#makeRef) as [string, IndexKey, unknown]
         return { name, key, value }
       }),
       next: found.length > limit ? found[limit - 1]?.position : undefined,
     }
+    return { found: page, following: found[limit]?.position }
   }
 
   /** One for each prefix. Rows within bounds are read without the lock, because they may be many. */
@@ -404,17 +411,20 @@ export class IndexTable {
     return this.#opened(index).counts.of(rows, prefixes)
   }
 
-  async #select(index: StoredIndex, rows: IndexRows, selection: Selection): Promise<StoredPage | number> {
+  async #select(index: StoredIndex, rows: IndexRows, selection: Selection): Promise<Selected> {
     const { kind, prefixes, limit } = selection
     if (kind === 'page') return this.#page(index, rows, selection)
     if (kind === 'groups') {
       const found = await this.#opened(index).counts.groups(rows, selection, limit + 1)
       const last = found.length > limit ? found[limit - 1] : undefined
-      return { rows: found.slice(0, limit).map(shown), next: last && positionAfter(selection, last) }
+      return {
+        found: { rows: found.slice(0, limit).map(shown), next: last && positionAfter(selection, last) },
+        following: found[limit] && positionAfter(selection, found[limit]),
+      }
     }
     const counts = await this.#counts(index, rows, selection)
-    if (kind === 'count') return counts.reduce((sum, count) => sum + count, 0)
-    return { rows: prefixes.map((prefix, at) => shown([prefix, counts[at]!])), next: undefined }
+    if (kind === 'count') return { found: counts.reduce((sum, count) => sum + count, 0) }
+    return { found: { rows: prefixes.map((prefix, at) => shown([prefix, counts[at]!])), next: undefined } }
   }
 
   async #headers(keys: readonly string[]): Promise<readonly (Header | undefined)[]> {

@@ -126,12 +126,13 @@ export class RangeReads implements MoveLogs {
 
   // At a host
 
-  observe(actor: ActorKey, log: ActorLog): (() => void) | undefined {
+  observe(actor: ActorKey, log: ActorLog, isConversion = false): (() => void) | undefined {
     if (this.#logs.size === 0 || this.#logOf(typeOfActor(actor)) === undefined) return undefined
     if (log.taskQueue.prepared?.moves) return undefined // They were added at the prepare.
-    if (log.version !== this.#parts.types.find(typeOfActor(actor))?.version)
+    if (!isConversion && log.version !== this.#parts.types.find(typeOfActor(actor))?.version)
       return () => this.add(actor, ANY_ROW)
-    const movesTo = movesFrom(this.#parts, actor, log.absence || log.isBeingCreated ? undefined : log.state)
+    const before = log.absence || log.isBeingCreated ? undefined : log.state
+    const movesTo = movesFrom(this.#parts, actor, before, isConversion)
     return () => {
       const moves = movesTo(log.absence ? undefined : log.state)
       if (moves !== undefined) this.add(actor, moves)

@@ -16,13 +16,24 @@ const MOST_KEYS = 1000
 /** Gives the moves that lead to a state. They are undefined if no host has an index in which a row moves. */
 type MovesTo = (after: object | undefined) => RowMoves | undefined
 
-/** Reads `before` at once, because the change may alter that state in place. An undefined state: the actor does not exist. */
-export function movesFrom(parts: QueryParts, actor: ActorKey, before: object | undefined): MovesTo {
+/**
+ * Reads `before` at once, because the change may alter that state in place. An undefined state: the actor does not exist.
+ * With `isConversion`, a function that cannot read `before` moves only its new rows. Otherwise each step of a migration that renames
+ * a field would conflict with every range.
+ */
+export function movesFrom(
+  parts: QueryParts,
+  actor: ActorKey,
+  before: object | undefined,
+  isConversion = false,
+): MovesTo {
   const type = typeOfActor(actor)
   const indexes = parts.types.find(type)?.indexes ?? []
   const entriesOf = (index: IndexInfo, state: object | undefined): Entries | Error =>
     state ? parts.shapes.entries(index, actor, state) : new Map()
-  const had = indexes.map((index) => entriesOf(index, before))
+  const had = indexes
+    .map((index) => entriesOf(index, before))
+    .map((its) => (isConversion && its instanceof Error ? new Map() : its))
   return (after) => {
     if (before === undefined && after === undefined) return undefined
     const moves = indexes.flatMap((index, n) => movesIn(index, had[n]!, entriesOf(index, after)))

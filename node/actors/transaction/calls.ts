@@ -263,12 +263,16 @@ export class TransactionCalls implements InTransaction {
     return own.length === 0 ? this.attempt.writers : [...new Set([...this.attempt.writers, ...own])]
   }
 
-  async changedRows(type: string, index: string): Promise<readonly OwnRows[]> {
+  async changedRows(
+    type: string,
+    index: string,
+    definition: string | undefined,
+  ): Promise<readonly OwnRows[]> {
     const { steps, chain } = this.#init
     const actors = [...new Set([...this.#writers, ...chain])].filter((each) => typeOfActor(each) === type)
     const ask = async (actor: ActorKey) => {
       const leftMs = this.#deadline - steps.clock.now()
-      const { rows } = await steps.ask(actor, { kind: 'rows', attempt: this.name, index }, leftMs)
+      const { rows } = await steps.ask(actor, { kind: 'rows', attempt: this.name, index, definition }, leftMs)
       return rows ? [[nameOfActor(actor), rows] as const] : []
     }
     return (await Promise.all(actors.map(ask))).flat()
