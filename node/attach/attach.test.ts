@@ -352,6 +352,7 @@ test('a busy attached node loses no call to an edit, and leaves without one in d
   await node.reload(options, options)
   await check()
   expect(await long).toBe(1)
+  expect(await holder.deadLetters()).toEqual([]) // A send that is repeated has not failed.
 
   let coins = 0
   const busy = (async () => {

@@ -112,9 +112,9 @@ export function storedError(log: ActorLog | undefined, frame: CallFrame): Answer
   return threw?.kind === 'settled' ? answerIn(threw.result, frame) : undefined
 }
 
-/** What a repeat gets in place of an erased result. A send has no result to lose. */
-export function ifErased(result: Uint8Array, { actor, id }: CallFrame): Answer | undefined {
-  if (!isErased(result) || isSend(id)) return undefined
+/** What a repeat gets in place of an erased result. A send, of an actor or of the app, has no result to lose. */
+export function ifErased(result: Uint8Array, { actor, id, dropsResult }: CallFrame): Answer | undefined {
+  if (!isErased(result) || isSend(id) || dropsResult) return undefined
   const message = `${actor} has answered this call, and was deleted. The answer is erased, and the call does not run again`
   return errorAnswer(new CallExpiredError(message, { executed: 'unknown' }))
 }
