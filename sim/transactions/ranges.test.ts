@@ -346,6 +346,22 @@ test('[one-function-per-claim]: a transaction reads no mix of two versions of an
   expect(await mesh.await(runtime.transactions.run(count))).toBe(rows.length)
 })
 
+test('[unknown-key-may-be-any]: a transaction does not count without a state that cannot be migrated', async () => {
+  class Picky extends Row {
+    static readonly version = 1
+    static migrate(state: RowState): RowState {
+      if (state.value === 1) throw new Error('not that one')
+      return state
+    }
+  }
+  const { mesh, row } = await stage('a')
+  await mesh.await(row('z').set(3))
+  mesh.crash('a')
+  const { runtime } = await mesh.add('a', [Picky]) // Its table of rows is empty, as in a restored mesh.
+  const counted = runtime.transactions.run((tx) => tx.index(Picky, 'value').count())
+  await expect(mesh.await(counted)).rejects.toThrow('The first is "x"')
+})
+
 test('a transaction whose range never rests fails with advice', async () => {
   const { mesh, runtime, row } = await stage()
   let writes = 0

@@ -12,6 +12,7 @@ import { BEGINNING, isKept, isTombstone, NEVER, type Place } from '../../../chec
 import type { Stored } from '../../../checkpoint/records/replay.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
+import { ANY_ROW } from '../call/selection.ts'
 import { SegmentUnreachable } from '../storage/read/journal-reader.ts'
 import { isExpired, type Passive } from '../storage/read/passive.ts'
 import { deltasAfter, type Newest, type RestoredFrom, restore } from '../storage/read/restore.ts'
@@ -350,6 +351,7 @@ export class ActivationLog {
       'an actor ends unread. If it had undelivered sends, they are lost',
       error,
     )
+    this.#init.services.indexing.ranges.add(this.entry.key, ANY_ROW)
     const contents = { state: {}, calls: new CallTable(), sequence: 0, absence: 'deleting' } as const
     this.#replace(this.#make(this.nextEntry().incarnation, contents))
     this.isLoaded = true

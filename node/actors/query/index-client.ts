@@ -24,6 +24,7 @@ import {
   type Selection,
   WATCH_WAIT_MS,
 } from '../messages/query-requests.ts'
+import { ATTEMPT_MS } from '../transaction/limits.ts'
 import { type FollowedInput, Reader, type Relay } from '../watch/reader.ts'
 import { NO_COMMITS, NOT_BEGUN } from '../watch/subscription.ts'
 import { followingValue } from '../watch/values.ts'
@@ -125,9 +126,11 @@ export class IndexClient implements InvokeIndex {
     options: InternalOptions,
     transaction?: OfTransaction,
   ): Promise<Answer> {
+    // A transaction has to learn the reason before its attempt expires.
+    const { timeoutMs: patienceMs = transaction ? ATTEMPT_MS / 2 : BUILDING_MS } = options
     const isFinal = (answer: QueryAnswer, waitedMs: number): boolean => {
       if (answer.ready || selection === undefined) return true
-      if (waitedMs < (options.timeoutMs ?? BUILDING_MS)) return false
+      if (waitedMs < patienceMs) return false
       throw this.#notReady(answer)
     }
     const attempt = () => this.#attempt({ selection, ...(transaction && { transaction }) }, options[ON_COST])

@@ -3,10 +3,10 @@
 // - [query-catches-up] A query is answered after a pass of the change feed that began after it had arrived.
 // - [index-is-whole] An index does not answer while it lacks the entries of a sound actor, or its function has never worked
 //   for most. A few unfit states stop nobody else.
-// - [one-function-per-claim] A unique key is free only if all rows are from the definition that has made the key. The same
-//   holds for a range that a transaction reads.
+// - [one-function-per-claim] A unique key is free only if all rows are from the definition that has made the key.
 // - [unknown-key-may-be-any] Nor is a key free while an actor has failed whose rows are from another definition, or whose
-//   unfit state has no rows, or is ahead of them. Its old key says nothing about its new one, so other actors take no values until it is repaired.
+//   unfit state has no rows, or is ahead of them. Its old key says nothing about its new one, so other actors take no values
+//   until it is repaired. Both rules also hold for a range that a transaction reads.
 // - [reordered-cursor-is-refused] A page continues only from one with the same order of rows. A release changes the keys of
 //   each replica at another time, so a cursor names that order.
 // - [duplicates-are-shown] Actors that share a key of a unique index are named in its status and in the log.
@@ -127,6 +127,16 @@ const hasOtherVersion = (actors: number): string =>
 
 const whyInDoubt = ({ failure }: IndexReplica, actors: number): string =>
   `any value may belong to ${actors === 1 ? 'an actor' : `one of ${actors} actors`} whose rows cannot be made. The status of the index lists them: deploy a class that can read their states, or repair or delete them${failure ? `. The first is ${JSON.stringify(failure[0])}: ${failure[1]}` : ''}`
+
+/** Empty if a transaction may rely on the rows [one-function-per-claim], [unknown-key-may-be-any]. */
+function whyKeysAreUncertain(replica: IndexReplica, definition: string): string {
+  const [outdated, doubtful] = [
+    outdatedIn(replica.stored, definition),
+    doubtfulIn(replica.stored, definition),
+  ]
+  if (outdated > 0) return hasOtherVersion(outdated)
+  return doubtful > 0 ? whyInDoubt(replica, doubtful) : ''
+}
 
 export const digestOfResult = (result: Uint8Array): string => hash('sha256', result, 'base64url')
 
@@ -438,7 +448,8 @@ export class IndexService {
     const { stored, info } = replica
     const { selection, transaction } = asked
     const definition = transaction && (transaction.definition ?? info.definition)
-    const outdated = (): number => (definition === undefined ? 0 : outdatedIn(stored, definition))
+    const whyUncertain = (): string =>
+      definition === undefined ? '' : whyKeysAreUncertain(replica, definition)
     const indexer = replica.indexer!
     for (let before: StoredPage | number | undefined, tries = 0; ; tries++) {
       if (!indexer.isServing) return this.#unbuilt(replica)
@@ -446,7 +457,7 @@ export class IndexService {
         await indexer
           .catchUp()
           .catch((error) => Promise.reject(new Error(`cannot catch up: ${reasonOf(error)}`))) // [query-catches-up]
-      const [wasWhole, wasOutdated] = [isWhole(stored), outdated()]
+      const [wasWhole, wasUncertain] = [isWhole(stored), whyUncertain()]
       const { orders: earlier, held } = stored
       const bytes = Math.min(stored.rows, rowsAtOnce(selection)) * (stored.largestRow ?? 0)
       const { found, following, costMs, committed } = await this.#reads.run(bytes, () => {
@@ -457,8 +468,8 @@ export class IndexService {
       const orders = earlier.filter((order) => stored.orders.includes(order))
       const status = await this.#statusOf(replica)
       if (!status.ready) return status
-      const mixed = Math.max(wasOutdated, outdated()) // [one-function-per-claim]
-      if (mixed > 0) return { ...status, ready: false, why: hasOtherVersion(mixed) }
+      const why = wasUncertain || whyUncertain()
+      if (why !== '') return { ...status, ready: false, why }
       // [reordered-cursor-is-refused]
       if (selection.orders?.some((order) => orders.includes(order)) === false)
         return { ...status, isReordered: true }

@@ -107,13 +107,16 @@ export class RangeReads implements MoveLogs {
     return { membership, positions: await Promise.all(hostsOf(mesh.registry!, type).map(ask)) }
   }
 
-  /** True if no other call has moved a row in these ranges since they were read. Rejects if a host does not answer. */
+  /** True if no other call has moved a row in these ranges since they were read. Rejects if that cannot be known. */
   async validate(attempt: Attempt, ranges: readonly RangeRead[], timeoutMs: number): Promise<boolean> {
     const { mesh, requests } = this.#parts
     const hasSameHosts = (): boolean =>
       ranges.every(({ type, marks }) => marks.membership === membershipOf(mesh.registry!, type))
+    const checkHosts = (): void => {
+      if (!hasSameHosts()) throw new Error('a peer has started or ended since the read') // [same-hosts-throughout]
+    }
     if (!hasSameHosts()) await mesh.catchUp(timeoutMs) // The peer that has read may be ahead of this one.
-    if (!hasSameHosts()) return false
+    checkHosts()
     const asked = [...Map.groupBy(ranges, ({ type }) => type)].flatMap(([type, its]) =>
       hostsOf(mesh.registry!, type).map((boot, n) => {
         const reads = its.map(({ range, marks }) => [range, marks.positions[n]!] as const)
@@ -121,7 +124,8 @@ export class RangeReads implements MoveLogs {
       }),
     )
     const [answers] = await Promise.all([Promise.all(asked), mesh.catchUp(timeoutMs)])
-    return answers.every(Boolean) && hasSameHosts() // [same-hosts-throughout]
+    checkHosts()
+    return answers.every(Boolean)
   }
 
   // At a host

@@ -32,7 +32,7 @@ export interface StepsInit {
   readonly client: Client
   readonly makeRef: MakeRef
   readonly target: (actor: ActorKey) => Target
-  /** True if no other call has moved a row in these ranges since they were read. Rejects if a host does not answer. */
+  /** True if no other call has moved a row in these ranges since they were read. Rejects if that cannot be known. */
   readonly validateRanges: (
     attempt: Attempt,
     ranges: readonly RangeRead[],
