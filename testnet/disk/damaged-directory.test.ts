@@ -192,7 +192,7 @@ describe('the inventory of sleeping actors', () => {
     'it %s, in a mesh of %i: every actor is there, with all copies',
     { timeout: 120_000 },
     async (_how, size, spoil) => {
-      const nodes = await meshOf(size)
+      const nodes = await meshOf(size, options)
       // Only the replicas of a cold segment have an inventory, and all actors may have fallen asleep in open journals.
       const withInventory = () => nodes.find(({ dataDir }) => existsSync(join(dataDir, 'inventory')))
       await addToAll(nodes[0], 1)
