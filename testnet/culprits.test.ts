@@ -99,8 +99,13 @@ describe('[culprit-ends-one-host]: code that is no method', () => {
   test('a job, whose next run has another argument', async () => {
     const net = await startApp()
     net.call(0, 'Note', 'clock', 'write', ['job exit']).catch(() => {})
-    const refusals = () =>
-      net.peers.flatMap((peer) => peer.logTail().match(/a call is quarantined/g) ?? []).length
+    // The tail of a log has room for only one refusal, so they are gathered by their times.
+    const times = new Set<string>()
+    const refusals = (): number => {
+      const logs = net.peers.map((peer) => peer.logTail()).join('\n')
+      for (const [, time] of logs.matchAll(/"time":(\d+).*"method":"tick".*"QUARANTINED"/g)) times.add(time!)
+      return times.size
+    }
     await expect.poll(refusals, { timeout: 30_000 }).toBeGreaterThan(1)
     await expectTwoToServe(net)
   })
