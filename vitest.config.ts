@@ -36,12 +36,10 @@ const LONG_SIDE_BY_SIDE = [
 
 /** Small meshes that start many processes or threads, which takes a second or two each, or that wait for real time-outs. */
 const LONG_MESHES = [
-  'cli/{archive,check,dev,node-http,process,rescue,self-restore,servers}.test.ts',
+  'cli/{archive,check,node-http,process,rescue,self-restore,servers}.test.ts',
   'cli/{actors/migrate,actors/restore,members/members,testnet/*}.test.ts',
-  'examples/{basket,examples}.test.ts',
   'node/**/*.real.test.ts',
   'node/attach/*.test.ts',
-  'node/adapters/{process-peer,next/runtime}.test.ts',
   'node/ops/dash/{dash,states}.test.ts',
   'node/peer/{founder,founding,directory/moved-directory}.test.ts',
   'node/web/client/browser.test.ts',
@@ -64,11 +62,13 @@ const ALONE = [
 /** In a context of its own, as apps may test theirs. */
 const IN_CONTEXT = ['node/peer/other-realm.test.ts']
 
-/** The adapters and the example projects, which use only the public API. They run each week, and before a release. */
+/** The adapters, `mesh dev` and the examples. They run each week, and before a release. */
 const INTEGRATIONS = [
   'test/better-auth/*.test.ts',
   'node/adapters/langgraph/{saver,saver.real,validation}.test.ts',
-  'examples/{chat,postgres-table,starter,tracker,tutorial,workflows}.test.ts',
+  'node/adapters/{process-peer,next/runtime}.test.ts',
+  'cli/dev.test.ts',
+  'examples/{basket,chat,examples,postgres-table,starter,tracker,tutorial,workflows}.test.ts',
 ]
 
 /** Suites that other projects publish for their adapters. They are not counted among our tests. */
