@@ -101,12 +101,13 @@ export abstract class AppRun {
   }
 
   /** Takes a backup. The function that it resolves with destroys all peers and disks, and founds and resumes a new mesh. */
-  protected async backUp(): Promise<() => Promise<void>> {
+  protected async backUp(): Promise<(() => Promise<void>) & Pick<Moment, 'stamp'>> {
     const { journals, ...moment } = await this.ask((runtime) => takeBackup(this.mesh, runtime))
-    return () =>
+    const restore = () =>
       this.#restore(moment, async function* ({ key }) {
         yield journals.get(key)!
       })
+    return Object.assign(restore, { stamp: moment.stamp })
   }
 
   /** The same from the archive. `at` is a time of the virtual clock. Resolves with the one that it got. */

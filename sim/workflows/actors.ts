@@ -24,6 +24,8 @@ export interface Witness {
   readonly ended: Map<string, readonly string[]>
   /** The parts that have lost a race, from the step after it. */
   readonly losers: string[]
+  /** By the names in `ended` and `losers`: the stamp at which each was first noted. */
+  readonly notedAt: Map<string, number>
   /** By name: how often it may move its cent. A call without a key is a new one after each throw. */
   readonly allowed: Map<string, number>
   /** The attempts that have a slot under the concurrency limit. */
@@ -38,7 +40,11 @@ export interface Witness {
 
 /** The classes for one process. */
 export function actorsOf(peer: SimPeer, witness: Witness) {
-  const { wrong, cancelled, ended, losers, allowed, limited, shown } = witness
+  const { wrong, cancelled, ended, losers, allowed, limited, shown, notedAt } = witness
+  const noted = (name: string): string => {
+    if (!notedAt.has(name)) notedAt.set(name, peer.driver.stamps.read())
+    return name
+  }
   /** Differs in each run. */
   const note = () => ({ at: new Date(peer.clock.wall()), id: witness.random() })
   const show = (name: string, id: string): void => {
@@ -124,7 +130,7 @@ export function actorsOf(peer: SimPeer, witness: Witness) {
         await run(whole, 'anything')
       } finally {
         for (const branch of branches) await branch.catch(() => {}) // `all` leaves some behind when one throws
-        await flow.step('end', () => void ended.set(flow.id, done), { cancellable: false })
+        await flow.step('end', () => void ended.set(noted(flow.id), done), { cancellable: false })
       }
     }
 
@@ -142,7 +148,7 @@ export function actorsOf(peer: SimPeer, witness: Witness) {
       if (losers.includes(winner))
         wrong.push(`[race-ends-losers]: ${winner} has lost, and wins in a later run`)
       const others = Object.keys(branches).filter((key) => key !== winner)
-      await flow.step(`after ${name}`, () => losers.push(...others), { cancellable: false })
+      await flow.step(`after ${name}`, () => losers.push(...others.map(noted)), { cancellable: false })
       if (value[0].status === 'rejected') throw value[0].reason
     }
 

@@ -40,6 +40,7 @@ class WorkflowsRun extends AppRun {
     wrong: [],
     cancelled: new Set(),
     ended: new Map(),
+    notedAt: new Map(),
     losers: [],
     allowed: new Map(),
     limited: new Map(),
@@ -125,12 +126,13 @@ class WorkflowsRun extends AppRun {
 
   /** The work goes on after the backup, so the restored mesh does some of it again. */
   async #restore(): Promise<void> {
-    const { ended, cancelled, losers } = this.#witness
+    const { ended, cancelled, losers, notedAt } = this.#witness
     const restore = await this.backUp()
-    const [endedBefore, losersBefore] = [new Set(ended.keys()), losers.length]
     await this.pause(this.random() * 1500)
-    for (const id of ended.keys()) if (!endedBefore.has(id)) ended.delete(id)
-    losers.length = losersBefore
+    // The work also goes on while the backup is written, so only the stamp of its moment says what it has.
+    for (const [name, stamp] of notedAt) if (stamp > restore.stamp) notedAt.delete(name)
+    for (const id of ended.keys()) if (!notedAt.has(id)) ended.delete(id)
+    losers.splice(0, losers.length, ...losers.filter((name) => notedAt.has(name)))
     cancelled.clear()
     await restore()
     for (const call of [...this.#answered]) await call()
