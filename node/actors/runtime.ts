@@ -323,7 +323,7 @@ export class Runtime {
       shapes: new Shapes({
         makeRef: this.#makeRef,
         construct: (...made) => this.#hosting.initialState(...made),
-        isQuarantined: (actor) => this.#hosting.host.isQuarantined(actor),
+        lostWithStart: (actor) => this.#hosting.host.lostWithStart(actor),
         strayed: (actor, err) => logger.warn({ actor, err }, 'nobody caught an error of this actor'),
       }),
       types: this.#types,

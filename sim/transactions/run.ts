@@ -184,9 +184,7 @@ class TransactionsRun extends AppRun {
         const { lists, seats } = value as Viewed
         const isHalf = ({ id, appends }: Operation): boolean =>
           new Set(appends.map((list) => lists[LISTS.indexOf(list)]!.includes(id))).size > 1
-        // A backup has no rows, and a guest whose start is quarantined gets none in the restored mesh.
-        const hasAllRows = this.counts['restore'] === undefined
-        if (this.#operations.some(isHalf) || (hasAllRows && seats.join() !== SEATS.join()))
+        if (this.#operations.some(isHalf) || seats.join() !== SEATS.join())
           this.#wrong.push(`a live query has shown ${JSON.stringify(value)}`)
         if (this.#isWorking) return
         watch.close()

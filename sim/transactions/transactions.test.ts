@@ -9,6 +9,14 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])(
   },
 )
 
+test.each([75, 378])(
+  'in seed %d, an innocent guest whose start is quarantined keeps its seat in a page',
+  async (seed) => {
+    const { problems } = await runTransactions(seed)
+    expect(problems).toEqual([])
+  },
+)
+
 test('a seed of transactions runs in the same way again', async () => {
   expect(await runTransactions(13)).toEqual(await runTransactions(13))
 })

@@ -1,7 +1,7 @@
 // Migrations of actors that are not plain sleepers: they fail to start, have no host, or end the hosts that convert them.
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { Actor, type ActorClass, unique } from '../../node/index.ts'
+import { Actor, type ActorClass, index, unique } from '../../node/index.ts'
 import { createTestMesh, type TestMesh, type TestMeshOptions } from './index.ts'
 
 async function stage(Account: ActorClass, peers: TestMeshOptions['peers'] = 1) {
@@ -149,6 +149,36 @@ describe.each(['migrate', 'downgrade'])('a %s', (deadly) => {
   test('[quarantine-only-delays]: that has met three crashes by chance is made after a pause', async () => {
     expect(await convert(3)).toEqual([])
   })
+})
+
+test('[suspected-rows-are-awaited]: no query leaves out an actor whose conversion has met three crashes by chance', async () => {
+  const { mesh, deploy } = await stage(Owned)
+  for (const name of ['ada', 'odd', 'zoe']) await mesh.actor(Owned, name, name).touch()
+  await mesh.advance('1 minute')
+  let crashed: Promise<void> | undefined
+  let crashes = 0
+  class Indexed extends Owned {
+    static readonly version = 1
+    static readonly indexes = { owner: index((state: { owner: string }) => ({ key: state.owner })) }
+    static migrate(state: { owner: string }) {
+      if (state.owner !== 'odd' || crashes === 3) return state
+      crashed ??= mesh.crash(0)
+      throw new Error('the process has ended')
+    }
+  }
+  await deploy(Indexed).catch(() => {})
+  while (crashes < 3) {
+    while (crashed === undefined) await mesh.advance(100)
+    await crashed
+    crashed = undefined
+    crashes++
+    await mesh.restart(0).catch(() => {})
+  }
+  const owners = mesh.node.index(Indexed, 'owner')
+  await expect(owners.with({ timeoutMs: 5000 }).count()).rejects.toThrow(
+    'the start of Account/odd is quarantined',
+  )
+  expect(await owners.with({ timeoutMs: 60_000 }).count()).toBe(3)
 })
 
 test('a large list that a feed passes over keeps its items', async () => {

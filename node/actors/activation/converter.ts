@@ -26,9 +26,11 @@ import {
   inOlderVersion,
   SKIPPED,
   type Stored,
+  SuspectedState,
   UnfitState,
 } from '../execute/migration.ts'
 import { additions, type Fields } from '../execute/new-fields.ts'
+import { quarantinedState } from '../execute/shapes.ts'
 import { isA } from '../messages/thrown.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { ActivationLog } from './activation-log.ts'
@@ -36,8 +38,8 @@ import { quarantineReason, START } from './poison-checks.ts'
 import type { HostServices } from './services.ts'
 import { TakenBack } from './shard-reports.ts'
 
-/** `why`: the state is unfit, for that reason. */
-export type Conversion = 'unchanged' | 'converted' | { readonly why: string }
+/** `why`: the state is unfit, for that reason. `isSuspected`: see {@link SuspectedState}. */
+export type Conversion = 'unchanged' | 'converted' | { readonly why: string; readonly isSuspected: boolean }
 
 /** Makes the object of a start with these encoded arguments, and resolves with its initial state. */
 type Construct = (init: Uint8Array | undefined) => Promise<object>
@@ -203,21 +205,25 @@ export class Converter {
     return conversion
   }
 
+  get #lostWithStart(): number {
+    return this.#services.poisonChecks.lostWith(this.#log.entry, () => START)
+  }
+
   get #isQuarantined(): boolean {
-    return this.#services.poisonChecks.lostWith(this.#log.entry, () => START) >= MOST_LOST
+    return this.#lostWithStart >= MOST_LOST
   }
 
   #quarantined(): Conversion {
-    return this.#unfit(new UnfitState(quarantineReason(this.#log.entry, START)))
+    return this.#unfit(quarantinedState(this.#lostWithStart, quarantineReason(this.#log.entry, START)))
   }
 
   /** [unfit-state-stays] */
-  #unfit(error: unknown): { readonly why: string } {
+  #unfit(error: unknown): Exclude<Conversion, string> {
     if (!isA(error, UnfitState)) throw error
     const { reports, warn } = this.#services
     if (reports.unfit(this.#log.entry, error.message))
       warn(this.#log.entry, 'a state cannot be converted', error)
-    return { why: error.message }
+    return { why: error.message, isSuspected: isA(error, SuspectedState) }
   }
 
   /** New fields are a small write, however large the state is. */

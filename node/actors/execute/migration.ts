@@ -25,6 +25,9 @@ export class UnfitState extends Error {
   override name = 'UnfitState'
 }
 
+/** The state is not converted during the first pause of its actor's quarantine. Usually it is sound, and fits afterwards. */
+export class SuspectedState extends UnfitState {}
+
 /** Among the fields of a state that a feed has passed over [skipped-state-returns]. No path looks like it. */
 export const SKIPPED = '!'
 

@@ -3,18 +3,27 @@
 //
 // - [stored-state-is-a-start] Any peer may run code of a class on a stored state: the replica of an index, a reader, or a host
 //   that tries a release. If that code ends its peer, the actor's start is blamed. While the start is quarantined, only its
-//   owner tries the code again, after a poison check.
+//   owner tries the code again, after a poison check. But an index function is withheld only from an actor that was named as
+//   the culprit, or has met a crash after its quarantine: three crashes in a row also hit innocent starts.
 
 import { hash } from 'node:crypto'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { type ActorKey, nameOfActor } from '../../../mesh/ids.ts'
+import { MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { type Attribution, type Origin, outside } from '../../api/running-call.ts'
 import { runAppCode, startOf } from '../call/app-code.ts'
 import type { Entries, IndexInfo } from '../type/indexes.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { entriesIn } from './index-entries.ts'
-import { inOlderVersion, inPresentShape, SKIPPED, type Stored, UnfitState } from './migration.ts'
+import {
+  inOlderVersion,
+  inPresentShape,
+  SKIPPED,
+  type Stored,
+  SuspectedState,
+  UnfitState,
+} from './migration.ts'
 import { fieldsOf } from './new-fields.ts'
 
 /** Runs the constructor with these encoded arguments, as for a stand-in, and resolves with the state that it has set. */
@@ -23,12 +32,17 @@ export type Construct = (info: TypeInfo, origin: Origin, args: Uint8Array) => Pr
 export interface ShapesInit {
   readonly makeRef: MakeRef
   readonly construct: Construct
-  readonly isQuarantined: (actor: ActorKey) => boolean
+  /** The number of lost hosts for which the actor's start is blamed. */
+  readonly lostWithStart: (actor: ActorKey) => number
   /** Reports an error that code of the class has left uncaught. */
   readonly strayed: (actor: ActorKey, error: unknown) => void
 }
 
 export const QUARANTINED = 'its start is quarantined'
+
+/** For a start that is blamed for `lost` hosts, which are at least `MOST_LOST`. */
+export const quarantinedState = (lost: number, why = QUARANTINED): UnfitState =>
+  lost < RELAPSED_LOST ? new SuspectedState(why) : new UnfitState(why)
 
 interface Shape {
   /** Of the first object's fields. It never changes, because another one would begin another pass. */
@@ -78,7 +92,7 @@ export class Shapes {
 
   /** What a conversion would store, or `stored` itself if that needs none. Rejects with UnfitState. */
   async preview(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<Stored> {
-    if (this.#init.isQuarantined(actor)) throw new UnfitState(QUARANTINED) // [stored-state-is-a-start]
+    this.#refuseQuarantined(actor)
     return this.previewFor(info, startOf(actor), stored)
   }
 
@@ -108,7 +122,7 @@ export class Shapes {
 
   /** The state for a reader with an older class. Throws UnfitState. */
   downgraded(info: TypeInfo, actor: ActorKey, stored: Stored, to: number): Stored {
-    if (this.#init.isQuarantined(actor)) throw new UnfitState(QUARANTINED) // [stored-state-is-a-start]
+    this.#refuseQuarantined(actor)
     return runAppCode(this.#attributed(startOf(actor)), () =>
       inOlderVersion(info, stored, to, this.#init.makeRef),
     )
@@ -116,8 +130,14 @@ export class Shapes {
 
   /** The entries of a stored state in that index, or the error that says why there are none. */
   entries(index: IndexInfo, actor: ActorKey, state: object): Entries | Error {
-    if (this.#init.isQuarantined(actor)) return new UnfitState(QUARANTINED) // [stored-state-is-a-start]
+    if (this.#init.lostWithStart(actor) >= RELAPSED_LOST) return new UnfitState(QUARANTINED) // [stored-state-is-a-start]
     return entriesIn(index, state, nameOfActor(actor), this.#attributed(startOf(actor)))
+  }
+
+  /** [stored-state-is-a-start] */
+  #refuseQuarantined(actor: ActorKey): void {
+    const lost = this.#init.lostWithStart(actor)
+    if (lost >= MOST_LOST) throw quarantinedState(lost)
   }
 
   #attributed(origin: Origin): Attribution {

@@ -9,7 +9,6 @@ import type { PreparedEntry } from '../../../checkpoint/records/task-queue.ts'
 import { tryRead } from '../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, isBoot, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
-import { MOST_LOST } from '../../../mesh/registry/poison-checks.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
@@ -307,12 +306,12 @@ export class Host {
     return { conversion, bytes: activation.log.now?.bytes ?? 0 }
   }
 
-  /** Whether the code that meets this state has ended hosts, so that nothing may run it in the background. */
-  isQuarantined(key: ActorKey): boolean {
-    if (this.#residents.awake.get(key)?.live) return false // The registry learns only a moment later that a start has succeeded.
+  /** The number of lost hosts for which the code that meets this actor's state is blamed. */
+  lostWithStart(key: ActorKey): number {
+    if (this.#residents.awake.get(key)?.live) return 0 // The registry learns only a moment later that a start has succeeded.
     const shard = this.#init.mesh.registry!.shards.of(key)
     const entry = shard && entryIn(shard, key, NO_INCARNATION)
-    return entry !== undefined && this.#init.poisonChecks.lostWith(entry, () => START) >= MOST_LOST
+    return entry === undefined ? 0 : this.#init.poisonChecks.lostWith(entry, () => START)
   }
 
   /**

@@ -2,6 +2,8 @@
 // a name. None of them starts an actor. But an owner converts an old state before it shows it, so that all readers see the same one.
 //
 // - [full-answer-makes-nothing] Once an answer is full, no further state is encoded for it, and no further rows are made.
+// - [suspected-rows-are-awaited] An index does not go on without the rows of an actor that is only suspected of ending hosts.
+//   Its pass fails and is repeated, so queries wait, until the state is converted after the pause or has met another crash.
 
 import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { isTombstone, readHeader } from '../../../checkpoint/records/records.ts'
@@ -29,7 +31,8 @@ import { within } from '../../ports/timing.ts'
 import { ByteSemaphore } from '../../scheduling/byte-semaphore.ts'
 import type { Conversion } from '../activation/converter.ts'
 import { keptEntriesOf } from '../activation/kept-entries.ts'
-import { SKIPPED, UnfitState } from '../execute/migration.ts'
+import { quarantineReason, START } from '../activation/poison-checks.ts'
+import { SKIPPED, SuspectedState, UnfitState } from '../execute/migration.ts'
 import type { Resident } from '../host/residents.ts'
 import {
   type Mention,
@@ -380,6 +383,7 @@ export class FeedService {
       const { conversion: made } = await host.withResident(key, (now) =>
         host.convert(now, asked.want.kind === 'states' && asked.want.version !== undefined),
       )
+      if (kind === 'rows' && typeof made === 'object' && made.isSuspected) refuse(waitsFor(key)) // [suspected-rows-are-awaited]
       return this.#withResident(key, asked, (now) => this.#read(now, asked, made))
     }
     let unfit = typeof conversion === 'object' ? conversion.why : undefined
@@ -489,7 +493,10 @@ export class FeedService {
               ...this.#describe(resident, info, newer, asked, undefined),
               ...(asStored.state && { version: asStored.version, state: asStored.state }),
             },
-      (error: Error) => ({ version: asStored.version, unfit: error.message }),
+      (error: Error) =>
+        error instanceof SuspectedState
+          ? refuse(waitsFor(key))
+          : { version: asStored.version, unfit: error.message },
     )
   }
 
@@ -522,6 +529,9 @@ export class FeedService {
     return addTo(wave, areAlike || version !== want.version ? made : { ...made, state: encoded() })
   }
 }
+
+const waitsFor = (key: ActorKey): string =>
+  `cannot make rows yet, because ${quarantineReason({ key }, START)}`
 
 function refuse(why: string): never {
   throw new Error(why)
