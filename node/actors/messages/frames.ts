@@ -95,6 +95,8 @@ export interface CallFrame {
   readonly absence?: string | undefined
   /** How long the caller will still wait. Nested calls need not take longer. */
   readonly leftMs: number
+  /** A caller has set a time-out for it, or for a call above it. So `leftMs` also holds for a long computation. */
+  readonly isTimed?: true | undefined
 }
 
 export type Answer =
@@ -229,6 +231,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     transaction: optional(attempt),
     absence: optional(where((value) => value === undefined, 'left out')),
     leftMs: amount(),
+    isTimed: yes,
   },
   cancel: { token: name, id, actor },
   answer: { token: name, answer },
