@@ -79,7 +79,7 @@ export interface ActorOptions {
     | {
         /** The module that exports the class: `new URL('./actors.js', import.meta.url)`. */
         readonly worker?: URL | string
-        /** The thread is ended if it awaits nothing for this many milliseconds. Default 5000, at least 250. */
+        /** The thread is ended if it awaits nothing for this many milliseconds. At least 250. Default: no limit. */
         readonly unresponsiveMs?: number
         /** Limit of the JavaScript heap in megabytes, without typed arrays. Default: as Node.js sets it. At least 16. */
         readonly memoryMb?: number

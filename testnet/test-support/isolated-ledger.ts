@@ -49,7 +49,7 @@ export class FragileLedger extends Ledger {
 
 /** Never counts as hanging, however long it awaits nothing. */
 export class PatientLedger extends Ledger {
-  static readonly options = { isolation: { worker: import.meta.url, unresponsiveMs: 600_000 } } as const
+  static readonly options = { isolation: 'worker' } as const
   /** Creates one file, and blocks its thread until another one exists. */
   busyUntil(begun: string, enough: string, token: string): number {
     writeFileSync(begun, '')

@@ -10,12 +10,11 @@ import { moduleOf } from './modules.ts'
 export interface Isolation {
   /** URL of the module that exports the class; undefined if it is unknown. */
   readonly module: string | undefined
-  readonly unresponsiveMs: number
+  /** Undefined: the thread may compute for as long as it likes. */
+  readonly unresponsiveMs: number | undefined
   readonly memoryMb: number | undefined
 }
 
-/** Longer than any method should run without an await, but short for the callers of a hanging actor. */
-const UNRESPONSIVE_MS = 5000
 /** On a busy machine, a thread may get no processor for this long. */
 const MIN_UNRESPONSIVE_MS = 250
 /** With less memory, the runtime itself would not fit. */
@@ -39,7 +38,7 @@ export function isolationOf(name: string, type: ActorClass, input: ActorOptions)
       `${name}.options.isolation is invalid: write 'worker', or { worker: new URL('./its-module.js', import.meta.url), unresponsiveMs: at least ${MIN_UNRESPONSIVE_MS}, memoryMb: at least ${MIN_MEMORY_MB} }, each of them optional`,
     )
   if (input.isolation !== 'worker') checkNames(input.isolation, fields, `${name}.options.isolation`)
-  const { worker, unresponsiveMs = UNRESPONSIVE_MS, memoryMb } = given
+  const { worker, unresponsiveMs, memoryMb } = given
   return { module: worker === undefined ? moduleOf(type) : String(worker), unresponsiveMs, memoryMb }
 }
 

@@ -24,7 +24,7 @@ const port = start.line
 // Comes before all code of the user, so that a module that hangs while it loads is noticed as well.
 const beat = (): void => void Atomics.add(start.beats, 0, 1)
 beat()
-setInterval(beat, start.beatMs)
+if (start.beatMs !== undefined) setInterval(beat, start.beatMs)
 
 // This thread has only one actor, so every error in it is that actor's. It is reported as in the peer's own thread.
 const strayed = (error: unknown): void =>

@@ -28,7 +28,8 @@ export interface WorkerStart {
   readonly maxBytes: number
   /** Shared memory: the worker counts up in it while its event loop runs. */
   readonly beats: Int32Array
-  readonly beatMs: number
+  /** Undefined if the class sets no `unresponsiveMs`. */
+  readonly beatMs: number | undefined
   /** For all messages. The user's code may use the worker's ordinary port. */
   readonly line: MessagePort
   readonly syncRequests: SyncChannel

@@ -58,7 +58,7 @@ export const startWorkers =
       ...start,
       module: module!,
       beats,
-      beatMs: beatEveryMs(unresponsiveMs),
+      beatMs: unresponsiveMs && beatEveryMs(unresponsiveMs),
       line: line.port2,
       syncRequests,
     }
@@ -75,17 +75,14 @@ export const startWorkers =
     })
     const exited = new Promise((resolve) => worker.once('exit', resolve))
     let mustClose = false
-    const watchdog = new Watchdog({
-      clock,
-      beats,
-      unresponsiveMs,
-      hangs: () => {
-        mustClose = false
-        lost(
-          `its worker did not answer for ${unresponsiveMs} ms. Its code never awaits anything, or needs a larger unresponsiveMs`,
-        )
-      },
-    })
+    const hangs = (): void => {
+      mustClose = false
+      lost(
+        `its worker did not answer for ${unresponsiveMs} ms. Its code never awaits anything, or needs a larger unresponsiveMs, or none`,
+      )
+    }
+    const watchdog =
+      unresponsiveMs === undefined ? undefined : new Watchdog({ clock, beats, unresponsiveMs, hangs })
     line.port1.on('message', (message: FromWorker) => {
       if (message.t === 'ready') mustClose = message.mustClose === true
       if (message.t === 'ask') give({ ...syncRequests, answers: asked.port1 }, answer(message.syncRequest))
@@ -98,7 +95,7 @@ export const startWorkers =
     return {
       post: (message, buffers) => line.port1.postMessage(message, buffers),
       end: () => {
-        watchdog.stop()
+        watchdog?.stop()
         line.port1.close()
         asked.port1.close()
         if (!mustClose) return void worker.terminate()

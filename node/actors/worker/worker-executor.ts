@@ -3,7 +3,6 @@
 
 import { encodePieces } from '../../../checkpoint/records/pieces.ts'
 import type { Clock } from '../../ports/ports.ts'
-import { within } from '../../ports/timing.ts'
 import { CallScope } from '../call/scope.ts'
 import {
   ACTIVATE_MS,
@@ -39,8 +38,7 @@ export async function openWorkerExecutor(
   const executor = new WorkerExecutor(init, isolation, settings)
   init.signal?.addEventListener('abort', () => executor.end(), { once: true })
   try {
-    const late = new ExecutorLost(`its worker was not ready within ${ACTIVATE_MS} ms`)
-    if ((await within(settings.clock, executor.ready, ACTIVATE_MS, late)) === late) throw late
+    await executor.ready
     return executor
   } catch (error) {
     executor.end()
@@ -61,6 +59,7 @@ class WorkerExecutor implements Executor {
   readonly #thread: Thread
   readonly #requests: WorkerRequests
   readonly #pause: () => Promise<void>
+  readonly #clock: Clock
   readonly #runs = new Map<number, Running>()
   #initial: Uint8Array = new Uint8Array()
   /** Settles when the object was made, or has taken a state. */
@@ -72,11 +71,10 @@ class WorkerExecutor implements Executor {
   constructor(init: ExecutorInit, isolation: Isolation, settings: WorkerExecutorSettings) {
     this.#init = init
     const { info, context } = init
-    const { maxBytes, calls, startThread, pause } = settings
+    const { maxBytes, calls, startThread, pause, clock } = settings
+    this.#clock = clock
     this.#pause = pause
     const { meshId, key, peer, boot, restarts, restored, epoch } = context
-    this.ready = this.#take()
-    this.ready.catch(() => {}) // whoever opens the executor handles the error
     this.#requests = new WorkerRequests({
       calls,
       present: () => context.present,
@@ -95,6 +93,7 @@ class WorkerExecutor implements Executor {
       answer: (syncRequest) => this.#requests.answer(syncRequest),
       lost: (cause) => this.#lost(cause),
     })
+    this.ready = this.#take()
   }
 
   get initial(): Uint8Array {
@@ -206,9 +205,13 @@ class WorkerExecutor implements Executor {
     running.resolve('error' in outcome ? outcome : { ...outcome, left: running.scope.left })
   }
 
+  /** Only methods may take as long as they like. A module, a constructor or `loadState` that hangs ends the thread. */
   #take(): Promise<void> {
     this.#taking = Promise.withResolvers()
-    return this.#taking.promise
+    const timer = this.#clock.setTimer(ACTIVATE_MS, () =>
+      this.#lost(`its worker was not ready within ${ACTIVATE_MS} ms`),
+    )
+    return this.#taking.promise.finally(() => timer.cancel())
   }
 
   /** Reports the loss, once [executor-fails-alone]. */
