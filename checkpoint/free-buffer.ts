@@ -9,3 +9,11 @@ const LEAST_BYTES = 16 * 1024
 export function freeBuffer({ buffer, byteLength }: Uint8Array): void {
   if (byteLength >= LEAST_BYTES && byteLength === buffer.byteLength) (buffer as ArrayBuffer).transfer(0)
 }
+
+/** Smaller buffers may be parts of a pool. */
+const OWN_BUFFER_BYTES = 64 * 1024
+
+/** The same for the output of an encoder or a compressor. If that is large, the rest of its buffer is only spare room. */
+export function freeOutput({ buffer, length }: Uint8Array): void {
+  if (length >= OWN_BUFFER_BYTES) freeBuffer(new Uint8Array(buffer))
+}

@@ -13,7 +13,7 @@ import { createHash } from 'node:crypto'
 // Not by their names: a Node.js without zstd would fail here, before it is told that it is too old.
 import zlib from 'node:zlib'
 import { FORMAT, FORMAT_OF_0_4, OtherFormat } from '../format.ts'
-import { freeBuffer } from '../free-buffer.ts'
+import { freeOutput } from '../free-buffer.ts'
 import { decode, encode } from '../records/codec.ts'
 import { bytes, count, type Reader, text, tryRead, tuple } from '../shapes.ts'
 import type { Cipher } from './cipher.ts'
@@ -32,13 +32,6 @@ const SKIPPED_BYTES = 16 * 1024
 const FASTEST = { [zlib.constants.ZSTD_c_compressionLevel]: 1 }
 /** Far above the largest block, and the catalog of a week of heavy writing. Without a key, a forger chooses the size. */
 const MOST_BYTES = 256 * 1024 * 1024
-/** Smaller buffers may be parts of a pool. */
-const OWN_BUFFER_BYTES = 64 * 1024
-
-/** For a step on the way, which has its buffer to itself. Otherwise most of the time would go to garbage collections. */
-function free({ buffer, length }: Uint8Array): void {
-  if (length >= OWN_BUFFER_BYTES) freeBuffer(new Uint8Array(buffer))
-}
 
 /** An object of an archive cannot be used. */
 export class BadObject extends Error {
@@ -103,7 +96,7 @@ export class PartStore {
     const body = key?.encrypt(label, packed) ?? packed
     const head = key ? [Uint8Array.of(ENCRYPTED), Buffer.from(key.keyId, 'hex')] : [Uint8Array.of(PLAIN)]
     const stored = Buffer.concat([...head, body])
-    for (const step of [content, packed, body]) free(step)
+    for (const step of [content, packed, body]) freeOutput(step)
     return stored
   }
 
@@ -114,7 +107,7 @@ export class PartStore {
       const chunkSize = Math.max(packed.length + 1024, Math.min(4 * packed.length, 256 * 1024))
       const content = zlib.zstdDecompressSync(packed, { maxOutputLength: MOST_BYTES, chunkSize })
       const decoded = decode(content)
-      free(content)
+      freeOutput(content)
       return reader(decoded)
     }, packed)
     if (value === undefined) throw this.bad(object, 'is damaged')
@@ -156,7 +149,7 @@ export class PartStore {
       end += length
       return [object, end - length, length, hashes[n]!]
     })
-    for (const each of [content, ...wrapped]) free(each)
+    for (const each of [content, ...wrapped]) freeOutput(each)
     return parts
   }
 

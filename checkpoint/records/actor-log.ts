@@ -872,6 +872,9 @@ export class ActorLog implements RecordSource {
 
   /** The changes as deltas; undefined if a snapshot was requested, or is cheaper by now. */
   #deltas(pending: readonly Pending[], base?: Base): readonly EncodedRecord[] | undefined {
+    // Before the deltas are encoded: one with a large array would be copied only to be dropped.
+    const leastBytes = pending.reduce((sum, item) => sum + sizeOf(item), 0)
+    if (this.#chain.isTooLongWith(pending.length, leastBytes)) return undefined
     const records: EncodedRecord[] = []
     const texts: Restated[] = []
     const { actor, incarnation, epoch } = this.#options.life

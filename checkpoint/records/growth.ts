@@ -60,5 +60,6 @@ function* membersOf(patch: Patch): Iterable<readonly [key: unknown, patch: Patch
 
 function sizeOf(value: unknown): number {
   if (typeof value === 'string') return SCALAR_BYTES + Buffer.byteLength(value)
+  if (ArrayBuffer.isView(value)) return SCALAR_BYTES + value.byteLength
   return typeof value === 'object' && value !== null ? encode(value).length : SCALAR_BYTES
 }

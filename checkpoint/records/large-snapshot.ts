@@ -6,6 +6,7 @@
 // The first frame has everything except the state and the key table. The pieces of the state follow (pieces.ts), and then
 // the entries of that table.
 
+import { freeOutput } from '../free-buffer.ts'
 import { tuple } from '../shapes.ts'
 import { decode, encode } from './codec.ts'
 import { type KeyTableData, keyTableData, slicesOf } from './key-table.ts'
@@ -66,16 +67,20 @@ class PartWriter {
   /** The pieces of the next part. It is allocated when its size is known, because the last part may be small. */
   #pieces: Uint8Array[] = []
   #size = 0
+  /** The frames that end in the next part. */
+  #frames: Uint8Array[] = []
 
   constructor(partBytes: number) {
     this.#partBytes = partBytes
   }
 
+  /** Takes over the output of an encoder. */
   frame(bytes: Uint8Array): void {
     const length = new Uint8Array(LENGTH_BYTES)
     new DataView(length.buffer).setUint32(0, bytes.length)
     this.write(length)
     this.write(bytes)
+    this.#frames.push(bytes)
   }
 
   write(bytes: Uint8Array): void {
@@ -103,6 +108,7 @@ class PartWriter {
     this.#parts.push(part)
     this.#pieces = []
     this.#size = 0
+    for (const frame of this.#frames.splice(0)) freeOutput(frame)
   }
 }
 

@@ -61,7 +61,7 @@ export function patched(value: unknown, patch: Patch, owned?: WeakSet<object>): 
   if (patch[0] === VALUE) return patch[1]
   if (!Array.isArray(patch[1])) throw misfit()
   if (typeof value === 'string' && patch[0] === PIECES) return patchedText(value, patch[1])
-  if (isBinary(value) && patch[0] === PIECES) return patchedBinary(value, patch[1])
+  if (isBinary(value) && patch[0] === PIECES) return patchedBinary(value, patch[1], owned)
   if (typeof value !== 'object' || value === null) throw misfit()
   const isCollection = value instanceof Map || value instanceof Set
   if (isCollection && patch[0] === ENTRIES) return patchedEntries(value, patch[1], owned)
@@ -152,17 +152,24 @@ function patchedText(text: string, pieces: readonly unknown[]): string {
   return spans.reduce((whole, { items, from, to }) => whole + items.slice(from, to), '')
 }
 
-function patchedBinary(old: Binary, pieces: readonly unknown[]): Binary {
+/** In place if nothing moves. Otherwise a replay would copy megabytes for each record that has changed one number. */
+function patchedBinary(old: Binary, pieces: readonly unknown[], owned?: WeakSet<object>): Binary {
   const spans = spansOf(old, pieces, isBinary)
-  const length = spans.reduce((sum, { from, to }) => sum + to - from, 0)
+  let isInPlace = owned === undefined || owned.has(old)
+  let length = 0
+  for (const { items, from, to } of spans) {
+    if (items === old && from !== length) isInPlace = false
+    length += to - from
+  }
   // Uses `Symbol.species`, because Buffer's constructor is deprecated.
   const Type: Uint8ArrayConstructor = Reflect.get(old.constructor, Symbol.species)
-  const whole = new Type(length)
+  const whole = isInPlace && length === old.length ? old : new Type(length)
   let at = 0
   for (const { items, from, to } of spans) {
-    whole.set(items.subarray(from, to) as Uint8Array, at)
+    if (items !== whole) (whole as Uint8Array).set(items.subarray(from, to) as Uint8Array, at)
     at += to - from
   }
+  owned?.add(whole)
   return whole
 }
 

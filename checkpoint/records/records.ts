@@ -290,12 +290,13 @@ export function encodeDelta(delta: DeltaBody): Uint8Array {
       retryOf ? [caller, n, path, own, all, result, retryOf] : [caller, n, path, own, all, result],
   )
   const keyLine = key && keyLineOf(key, calls[0])
+  const about = patches.length + (calls[0]?.result.length ?? 0)
   if (restated?.length || unrecorded || isHandOver || fields) {
     const rest = [keyLine ?? null, restated ?? [], unrecorded ?? null, isHandOver === true, fields ?? null]
-    return encode([patches, lines, taskQueue, ...rest], patches.length)
+    return encode([patches, lines, taskQueue, ...rest], about)
   }
-  if (keyLine !== undefined) return encode([patches, lines, taskQueue, keyLine], patches.length)
-  return encode(taskQueue.length === 0 ? [patches, lines] : [patches, lines, taskQueue], patches.length)
+  if (keyLine !== undefined) return encode([patches, lines, taskQueue, keyLine], about)
+  return encode(taskQueue.length === 0 ? [patches, lines] : [patches, lines, taskQueue], about)
 }
 
 type CallLine = [SettledCall['caller'], number, string, number, number, Uint8Array, FirstSend?]

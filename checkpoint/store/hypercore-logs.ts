@@ -31,11 +31,13 @@ import {
   headBefore,
   manifestOf,
   type Proof,
+  roomForProof,
   type Signer,
   seamOf,
   signerOf,
   treeOf,
   verifyProofs,
+  withHeader,
 } from './hypercore-proof.ts'
 import { markerIn } from './place.ts'
 import { RepairGate } from './repair-gate.ts'
@@ -406,13 +408,16 @@ export class OpenLog {
   append(block: Uint8Array): Buffer {
     if (this.#signer === undefined) throw new Error('append to a log of another writer')
     const { length: blockNumber, roots, signature: seam } = this.#head
-    const stored = Buffer.concat(seam === null ? [block] : [seam, block])
+    const seamLength = seam?.byteLength ?? 0
+    const [proof, stored] = roomForProof(roots, seamLength + block.byteLength) // One copy of the block serves both.
+    seam?.copy(stored)
+    stored.set(block, seamLength)
     const tree = treeOf(roots, blockNumber)
     tree.append(stored)
     const signature = this.#signer.sign(tree)
     this.#head = { length: tree.length, roots: tree.roots, signature }
     this.#waiting.push(stored)
-    return encodeProof({ publicKey: this.#publicKey, blockNumber, signature, roots, stored })
+    return withHeader(proof, { publicKey: this.#publicKey, blockNumber, signature, roots })
   }
 
   /**

@@ -78,8 +78,21 @@ export const blockOf = (blockNumber: number, stored: Buffer): Buffer =>
 export const proofBytes = (blockNumber: number, blockBytes: number): number =>
   HEADER_BYTES + rootPositions(blockNumber).length * ROOT_BYTES + seamBytes(blockNumber) + blockBytes
 
+/** Room for a proof, and the part of it where the stored block belongs. */
+export function roomForProof(roots: Proof['roots'], storedBytes: number): readonly [Buffer, stored: Buffer] {
+  const start = HEADER_BYTES + roots.length * ROOT_BYTES
+  const bytes = Buffer.allocUnsafe(start + storedBytes)
+  return [bytes, bytes.subarray(start)]
+}
+
 export function encodeProof(proof: Proof): Buffer {
-  const bytes = Buffer.allocUnsafe(HEADER_BYTES + proof.roots.length * ROOT_BYTES + proof.stored.byteLength)
+  const [bytes, stored] = roomForProof(proof.roots, proof.stored.byteLength)
+  stored.set(proof.stored)
+  return withHeader(bytes, proof)
+}
+
+/** Completes a proof in bytes of {@link roomForProof} that have its block already. */
+export function withHeader(bytes: Buffer, proof: Omit<Proof, 'stored'>): Buffer {
   bytes[0] = VERSION
   proof.publicKey.copy(bytes, 1)
   bytes.writeUIntBE(proof.blockNumber, 1 + KEY_BYTES, INTEGER_BYTES)
@@ -91,7 +104,6 @@ export function encodeProof(proof: Proof): Buffer {
     root.hash.copy(bytes, at + INTEGER_BYTES)
     at += ROOT_BYTES
   }
-  proof.stored.copy(bytes, at)
   return bytes
 }
 

@@ -3,6 +3,7 @@
 // The new value may be anything. What cannot be stored ends up in the patch, where `encodePatch` refuses it.
 
 import { types } from 'node:util'
+import { asBuffer } from '../../../checkpoint/cbor-reader.ts'
 import { COLLIDING } from '../../../checkpoint/collisions.ts'
 import { classHere, typeOf } from '../../../checkpoint/realms.ts'
 import { isIndex, isOrdinary } from '../../../checkpoint/records/checked.ts'
@@ -45,6 +46,7 @@ function ofRows<Row extends string | Binary>(before: Row, after: Row): Patch | u
     areEqual(cut(before, at, at + count), cut(after, atAfter, atAfter + count))
   const [old, { length }] = [before.length, after]
   const most = Math.min(old, length)
+  if (old === length && isLargeBinary(after)) return ofBlocks(before as Binary, after)
   if (most < LEAST_KEPT) return areEqual(before, after) ? undefined : [VALUE, after]
   const head = longest(most, (from, to) => agree(from, from, to - from))
   if (head === old && head === length) return undefined
@@ -53,13 +55,38 @@ function ofRows<Row extends string | Binary>(before: Row, after: Row): Patch | u
   return [PIECES, [0, head, cut(after, head, length - tail), ...(tail > 0 ? [old - tail, old] : [])]]
 }
 
+/** Large binary data is compared in blocks of this size. Smaller blocks would take longer to compare than to copy. */
+const BLOCK_BYTES = 2048
+
+export const isLargeBinary = (value: unknown): value is Binary =>
+  types.isTypedArray(value) && value.byteLength > 8 * BLOCK_BYTES
+
+/** For data of the same length. A step that changes a few rows of a large table writes only their blocks. */
+function ofBlocks(before: Binary, after: Binary): Patch | undefined {
+  if (areEqual(before, after)) return undefined
+  const [old, present] = [asBuffer(bytesOf(before)), bytesOf(after)]
+  const pieces: unknown[] = []
+  const isKept = (at: number): boolean => {
+    const end = Math.min(at + BLOCK_BYTES, old.length)
+    return old.compare(present, at, end, at, end) === 0
+  }
+  for (let from = 0, to = 0; from < old.length; from = to) {
+    const keeps = isKept(from)
+    do to = Math.min(to + BLOCK_BYTES, old.length)
+    while (to < old.length && isKept(to) === keeps)
+    const range = [from / after.BYTES_PER_ELEMENT, to / after.BYTES_PER_ELEMENT] as const
+    pieces.push(...(keeps ? range : [after.subarray(...range)]))
+  }
+  return pieces.length === 1 ? [VALUE, after] : [PIECES, pieces]
+}
+
 const cut = (row: string | Binary, from: number, to: number): string | Binary =>
   typeof row === 'string' ? row.slice(from, to) : row.subarray(from, to)
 
 export const bytesOf = ({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array =>
   new Uint8Array(buffer, byteOffset, byteLength)
 
-const areEqual = (one: string | Binary, other: string | Binary): boolean =>
+export const areEqual = (one: string | Binary, other: string | Binary): boolean =>
   typeof one === 'string' ? one === other : Buffer.compare(bytesOf(one), bytesOf(other as Binary)) === 0
 
 /** The length of the common prefix. It bisects, because the engine compares a range much faster than a loop can. */
@@ -242,6 +269,7 @@ function checkPatch(
       isNew,
     )
   }
+  if (types.isTypedArray(before)) for (const piece of patch[1]) bytes += checkUser(piece, path, depth, isNew)
   if (patch[0] === KEYS || !Array.isArray(before)) return bytes
   for (let at = 0, index = 0, pieces = patch[1]; at < pieces.length; at++) {
     const piece = pieces[at]

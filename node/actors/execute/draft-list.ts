@@ -79,7 +79,7 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
 
   #atStored(index: number, makesView: boolean): unknown {
     const known = this.#items[index]
-    if (this.touched?.has(index)) return this.whole.shield.cover(known)
+    if (this.touched?.has(index)) return this.#put === 0 ? known : this.whole.shield.cover(known)
     if (known !== undefined) return known
     const stored = this.stored[index]
     if (!isObject(stored) || !makesView) return stored

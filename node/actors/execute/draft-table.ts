@@ -15,8 +15,10 @@ type Key = string | symbol
 type Members = Record<Key, unknown>
 
 abstract class TablePart<Stored extends object> extends Part<Stored> {
-  /** By stored key: the views that were handed out, and what was assigned. All three are made on demand. */
-  #members: Map<unknown, unknown> | undefined
+  /** The members that need no shield: views and copies of stored ones, and new binary data. All four are made on demand. */
+  protected ready: Map<unknown, unknown> | undefined
+  /** What was assigned to stored keys. */
+  #assigned: Map<unknown, unknown> | undefined
   protected removed: Set<unknown> | undefined
   protected added: Map<unknown, unknown> | undefined
   /** A loop over colliding keys must end long before its patch is checked. So `added` is checked whenever it has doubled. */
@@ -33,14 +35,13 @@ abstract class TablePart<Stored extends object> extends Part<Stored> {
   /** For a key that it holds. */
   read(key: unknown): unknown {
     if (this.added?.has(key)) return this.whole.shield.cover(this.added.get(key))
-    if (this.touched?.has(key) && this.#members?.has(key))
-      return this.whole.shield.cover(this.#members.get(key))
-    if (this.#members?.has(key)) return this.#members.get(key)
+    if (this.#assigned?.has(key)) return this.whole.shield.cover(this.#assigned.get(key))
+    if (this.ready?.has(key)) return this.ready.get(key)
     this.noteMember(key)
     const stored = memberOf(this.stored, key)
     if (!isObject(stored)) return stored
     const seen = this.whole.see(stored, this, key)
-    this.#keep(key, seen)
+    this.#keepReady(key, seen)
     return seen
   }
 
@@ -50,9 +51,12 @@ abstract class TablePart<Stored extends object> extends Part<Stored> {
     const isKept = this.holds(key) && !this.added?.has(key)
     const touched = this.touch()
     this.whole.shield.coverEmpty(value)
+    if (ArrayBuffer.isView(value)) this.#keepReady(key, value)
+    else this.ready?.delete(key)
     if (isKept) {
       touched.add(key)
-      this.#keep(key, value)
+      this.#assigned ??= new Map()
+      this.#assigned.set(key, value)
     } else {
       this.added ??= new Map()
       this.added.set(key, value)
@@ -64,6 +68,7 @@ abstract class TablePart<Stored extends object> extends Part<Stored> {
 
   remove(key: unknown): boolean {
     if (!this.holds(key)) return false
+    this.ready?.delete(key)
     if (this.added?.delete(key)) return true
     this.touch()
     this.removed ??= new Set()
@@ -71,9 +76,9 @@ abstract class TablePart<Stored extends object> extends Part<Stored> {
     return true
   }
 
-  #keep(key: unknown, value: unknown): void {
-    this.#members ??= new Map()
-    this.#members.set(key, value)
+  #keepReady(key: unknown, value: unknown): void {
+    this.ready ??= new Map()
+    this.ready.set(key, value)
   }
 
   /** The stored keys that it still holds, and whose values may have changed. */
@@ -116,6 +121,8 @@ export class RecordPart extends TablePart<Members> implements ProxyHandler<objec
   get(_: object, key: Key, receiver: unknown): unknown {
     if (key === PART) return receiver === this.view ? this : undefined
     this.checkOpen()
+    const known = this.ready?.get(key) // First, for `this.state.weights[i]` in a loop.
+    if (known !== undefined) return known
     this.noteMember(key)
     const stored = this.stored[key]
     if (this.touched === undefined && typeof stored !== 'object' && typeof stored !== 'function')

@@ -5,13 +5,13 @@
 
 import { types } from 'node:util'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
-import type { Patch } from '../../../checkpoint/records/patches.ts'
+import type { Binary, Patch } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
 import type { CallScope, CallState } from '../call/scope.ts'
-import { difference, encodePatch, isObject } from './diff.ts'
+import { areEqual, encodePatch, isLargeBinary, isObject } from './diff.ts'
 import { ListPart } from './draft-list.ts'
 import { leafCopy, type Part, partOf, patchOf, plain, type Whole } from './draft-part.ts'
 import { CollectionPart, RecordPart } from './draft-table.ts'
@@ -20,6 +20,12 @@ import { Shield } from './inherited.ts'
 import type { Deleted, UnknownFields } from './unknown-fields.ts'
 
 const isView = (value: object): boolean => partOf(value) !== undefined
+
+/**
+ * By stored array, the copy of a read that is over. Comparing it takes a tenth of the time of a new one, with its garbage
+ * collection. A call that may write gets none, because a late write of that read would be stored [ended-call-has-no-state].
+ */
+const spareCopies = new WeakMap<Binary, WeakRef<Binary>>()
 
 export class Draft implements CallState, Whole {
   readonly #base: StateCopy
@@ -30,6 +36,10 @@ export class Draft implements CallState, Whole {
   readonly #unknown: UnknownFields | undefined
   /** Made on demand. */
   #deleted: Deleted | undefined
+  /** Made on demand: its copies for {@link spareCopies}. */
+  #borrowed: Map<Binary, Binary> | undefined
+  /** A change will fail the call. */
+  isRead = false
   adopt: Whole['adopt']
   /** The call to which the references in the state belong. */
   call: Pick<CallScope, 'own'> | undefined
@@ -64,11 +74,24 @@ export class Draft implements CallState, Whole {
     if (!types.isDate(stored) && !types.isTypedArray(stored))
       return new RecordPart(stored as never, this, parent, key).view
     // No view can stand in for these, so the method gets a copy.
-    const copy = leafCopy(stored)
+    const copy = this.isRead && isLargeBinary(stored) ? this.#borrow(stored) : leafCopy(stored)
     this.atEnd(() => {
-      const isSame = copy instanceof Date && Object.is(copy.getTime(), (stored as Date).getTime())
-      if (!isSame && difference(stored, copy) !== undefined) parent?.touch().add(key)
+      const isSame = types.isDate(stored)
+        ? Object.is((copy as Date).getTime(), stored.getTime())
+        : areEqual(stored, copy as Binary)
+      if (!isSame) parent?.touch().add(key)
     })
+    return copy
+  }
+
+  /** The code of the last read may have kept its copy, and changed or transferred it since. */
+  #borrow(stored: Binary): Binary {
+    const spare = spareCopies.get(stored)?.deref()
+    spareCopies.delete(stored)
+    const isIntact = spare?.length === stored.length && areEqual(stored, spare)
+    const copy = isIntact ? spare : (leafCopy(stored) as Binary)
+    this.#borrowed ??= new Map()
+    this.#borrowed.set(stored, copy)
     return copy
   }
 
@@ -115,6 +138,9 @@ export class Draft implements CallState, Whole {
     this.shield.lift()
     if (!this.isOver) this.#base.letGo()
     this.isOver = true
+    if (this.#borrowed === undefined) return
+    for (const [stored, copy] of this.#borrowed) spareCopies.set(stored, new WeakRef(copy))
+    this.#borrowed = undefined
   }
 }
 

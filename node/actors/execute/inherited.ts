@@ -74,7 +74,7 @@ export class Shield {
 
   /** For a value that the method reads back from the state. Covers all containers in it, except frozen ones. */
   cover<Value>(value: Value): Value {
-    if (!isObject(value)) return value
+    if (!isObject(value) || ArrayBuffer.isView(value)) return value
     this.#visit(value, (container, prototype) => {
       if (prototype === null || !Object.isExtensible(container)) {
         this.#skipped ??= new Set()

@@ -7,7 +7,7 @@ import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorContext, AnyActor } from '../../api/actor.ts'
 import { construct } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
-import type { CallScope } from '../call/scope.ts'
+import { type CallScope, currentScope } from '../call/scope.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { isObject } from './diff.ts'
 import { Draft } from './draft.ts'
@@ -132,7 +132,9 @@ function scopeOf(context: ActorContext, wanted: 'signal' | 'time' | IdName): Cal
 }
 
 function draftOf(actor: AnyActor): Draft {
-  const scope = callOf(actor.context)
+  // A loop may come here for each number. Reading `actor.context` would take as long as all the rest.
+  const current = currentScope()
+  const scope = current?.owner === actor ? current : callOf(actor.context)
   if (scope?.draft instanceof Draft) return scope.draft
   if (scope?.flow !== undefined) throw scope.outsideTurn('use this.state')
   const { key, type, name } = actor.context

@@ -189,7 +189,10 @@ export class LocalExecutor implements Executor {
   #scope(work: Invocation, draft: CallState): CallScope {
     const { scope: init, kind, base } = work
     const scope = new CallScope(init, this.#instance, draft, this.#strayed, this.#originOf(work))
-    if (draft instanceof Draft) draft.call = scope
+    if (draft instanceof Draft) {
+      draft.call = scope
+      draft.isRead = kind === 'read' || kind === 'watch'
+    }
     if (kind !== 'workflow' && kind !== 'step') openCall({ scope, kind, base: base.copy })
     return scope
   }
