@@ -15,8 +15,10 @@ export const callCommand: CommandSpec = {
   mesh call Counter/visits increment 2
   mesh call Basket/42 add '{"sku": "A1", "n": 3}' express`,
   options: (command) => {
-    command.option('--timeout <time>', 'give up after this long, for example 5s (default 30s)', (text) =>
-      parseDuration(text, '--timeout'),
+    command.option(
+      '--timeout <time>',
+      'give up after this long, for example 5s (default 30s, unless it computes)',
+      (text) => parseDuration(text, '--timeout'),
     )
   },
   async run(run) {

@@ -178,6 +178,7 @@ export const GRANTS = {
     call: {
       call: CALLERS,
       cancel: CALLERS,
+      poll: CALLERS,
       answer: HOSTS,
       probe: HOSTS,
       refuse: HOSTS,

@@ -20,7 +20,11 @@ async function stage(peers: number, ownerAt: number) {
       { own: n, all: n },
     ]
     const call = { actor: at.key('a'), id, lowWaterMarks, at: 0, isRepeat, lost: 0, trace: undefined }
-    return forwarding(call, () => at.send(holder, 'a', 'add', [`${n}`]))
+    return forwarding(
+      call,
+      () => false,
+      () => at.send(holder, 'a', 'add', [`${n}`]),
+    )
   }
   const tokens = async () => (await at.call<Listed>(holder, 'a', 'all')).tokens
   return { at, holder, driver, command, add, tokens }

@@ -19,6 +19,7 @@ import type { CallOptions } from '../node/api/call-options.ts'
 import { refuseOtherRuntimes } from '../node/api/runtimes.ts'
 import { entryUrl } from '../node/entries.ts'
 import { ReservedPorts } from '../node/peer/platform/reserved-ports.ts'
+import { NO_LIMIT_MS } from '../node/ports/timing.ts'
 import type { OperationEvent } from './chaos/workload.ts'
 import { isCompileCacheCold } from './compile-cache.ts'
 import { crowding } from './crowding.ts'
@@ -303,7 +304,7 @@ export class Testnet {
     timeoutMs?: number,
   ): Promise<unknown> {
     const body = { type, name, method, args, ...(timeoutMs !== undefined && { timeoutMs }) }
-    return this.peer(number).request('call', body, (timeoutMs ?? 55_000) + 5_000)
+    return this.peer(number).request('call', body, Math.min((timeoutMs ?? NO_LIMIT_MS) + 5_000, NO_LIMIT_MS))
   }
 
   /**

@@ -258,6 +258,7 @@ export class Runtime {
     const exchange = new Exchange(mesh, {
       receive: (frame, reply) => this.#hosting.host.receive(frame, reply),
       cancel: (frame) => this.#hosting.host.cancel(frame),
+      poll: (frame) => this.#hosting.host.poll(frame),
       probe: (frame) => this.#cycles.walk(frame),
       refuse: (frame) => this.#hosting.host.refuse(frame),
     })

@@ -55,7 +55,7 @@ export class ActorUnavailableError extends MeshError {
   }
 }
 
-/** No answer came within `timeoutMs`. */
+/** No answer came within `timeoutMs`. Without that option, the host has not said for 30 s that the call is running. */
 export class CallTimeoutError extends MeshError {
   override name = 'CallTimeoutError'
   constructor(message: string, options?: MeshErrorOptions) {

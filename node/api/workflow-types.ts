@@ -120,7 +120,10 @@ export interface UntilOptions extends TurnOptions {
 
 /** Options of a step. Those for retries default to the `retry` of its class. A PublicError is never retried. */
 export interface StepOptions extends RetryOptions, TurnOptions {
-  /** An attempt fails with STEP_TIMEOUT after this many milliseconds. Default: ten minutes. */
+  /**
+   * An attempt fails with STEP_TIMEOUT after this many milliseconds. Default: ten minutes after its start, or after it has last
+   * waited for a method that runs in a thread or makes checkpoints. A step in a thread has no default limit.
+   */
   readonly timeoutMs?: number
   /** Each attempt first waits for a slot under this limit. That uses up neither an attempt nor its time. */
   readonly limit?: StepLimit

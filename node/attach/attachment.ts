@@ -134,7 +134,7 @@ export class Attachment {
     const work = async () => this.#handlers[kind](body as never, options, asked)
     const inRun = run === undefined ? undefined : this.#runs.get(run)
     if (run !== undefined && inRun === undefined) throw lateCall()
-    const answer = inRun ? inRun(work) : call ? forwarding(call, work) : work()
+    const answer = inRun ? inRun(work) : call ? forwarding(call, () => !channel.isOpen, work) : work()
     if (call) this.#calls.add(answer)
     try {
       return await answer

@@ -14,6 +14,7 @@ import { tooManyCalls } from '../actors/call/call-errors.ts'
 import { type CallIdentity, CallNumbers } from '../actors/call/call-numbers.ts'
 import { timeoutOf } from '../actors/call/client.ts'
 import { type InternalOptions, ON_COST, SESSION } from '../actors/call/internal-options.ts'
+import { DEFAULT_TIMEOUT_MS } from '../actors/call/long-calls.ts'
 import { REFUSAL_PAUSE_MS } from '../actors/call/outage.ts'
 import { LIVE_MS } from '../actors/watch/subscription.ts'
 import {
@@ -102,6 +103,7 @@ export class Forwarder {
   #weight = 0
   #silence: NodeJS.Timeout | undefined
   #isSilent = false
+  #heardAt = Number.NEGATIVE_INFINITY
   #isClosed = false
   /** Set by {@link shut}, and resolved by {@link close}. */
   #shut: PromiseWithResolvers<void> | undefined
@@ -151,6 +153,7 @@ export class Forwarder {
       this.#isSilent = isSilent
       this.#notify()
     }
+    this.#heardAt = performance.now()
     set(false)
     clearTimeout(this.#silence)
     if (!this.channel?.isLocal) this.#silence = setTimeout(set, LIVE_MS, true).unref()
@@ -230,10 +233,17 @@ export class Forwarder {
 
   #queue(open: Open): void {
     const { options = {}, lasts, what, to } = open.request
+    // The holder may have waited for an hour, so the next one gets the full time to come.
+    if (isRenewable(open.request) && open.sentTo?.isOpen === false) open.timer = void clearTimeout(open.timer)
     open.sentTo = undefined
     if (open.number) this.#unsentCalls.add(open)
     if (lasts === 'for ever') return
     const late = (): void => {
+      const silentMs = open.sentTo?.isLocal ? 0 : performance.now() - this.#heardAt
+      if (isRenewable(open.request) && open.sentTo !== undefined && silentMs < DEFAULT_TIMEOUT_MS) {
+        open.timer = setTimeout(late, DEFAULT_TIMEOUT_MS - silentMs)
+        return
+      }
       const [{ why }, ms, executed] = [this, Math.round(performance.now() - open.began), executedOf(open)]
       const text = `${what} has had no answer for ${ms} ms: ${why}. Check that the server runs, and try again${executed === 'no' ? '' : '. It may have taken effect'}`
       open.reject(
@@ -321,10 +331,14 @@ export class Forwarder {
   }
 }
 
-/** A holder gets only the time that is left. A query without a time limit has defaults of its own. */
+/** The holder decides how long such a call may take (call/long-calls.ts). This process waits while it hears the holder. */
+const isRenewable = ({ kind, run, options }: Request): boolean =>
+  kind === 'call' && run === undefined && options?.timeoutMs === undefined
+
+/** A holder gets only the time that is left. A request without a time limit has defaults of its own. */
 function optionsOf({ request, began }: Open): SentOptions {
   const { signal: _, [SESSION]: session, [ON_COST]: onCost, onProgress, ...options } = request.options ?? {}
-  const isTimed = !request.lasts && (request.kind === 'call' || options.timeoutMs !== undefined)
+  const isTimed = !request.lasts && options.timeoutMs !== undefined
   const timeoutMs = timeoutOf(options)
   const leftMs = Math.max(1, timeoutMs - Math.floor(performance.now() - began))
   return {

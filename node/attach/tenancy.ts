@@ -15,7 +15,7 @@
 
 import type { Duplex } from 'node:stream'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
-import { DEFAULT_TIMEOUT_MS } from '../actors/call/client.ts'
+import { DEFAULT_TIMEOUT_MS } from '../actors/call/long-calls.ts'
 import { checkConsumers } from '../actors/consumer/declaration.ts'
 import { LAST_CALLS_MS } from '../actors/runtime.ts'
 import { checkJobs } from '../actors/system/declared-jobs.ts'

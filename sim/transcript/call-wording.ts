@@ -43,6 +43,8 @@ function answer(given: Answer): string {
       return `result ${JSON.stringify(decode(given.result))}`
     case 'error':
       return given.error.message
+    case 'running':
+      return 'running'
     case 'retry':
     case 'lost':
     case 'waiting':

@@ -119,6 +119,7 @@ class InProcessMesh implements TestMesh {
         Math.min(
           ...this.#running().flatMap(({ runtime }) => [runtime.host.nextAlarmAt, runtime.jobs.nextAt]),
         ),
+      hasLeases: () => this.#running().some(({ runtime }) => runtime.client.hasLeases),
       leapt: () => this.#setClocks(),
       leftBehind: ({ work }) =>
         this.#log({

@@ -9,13 +9,14 @@
 //   look lost.
 // - [leap-only-when-quiet] A leap begins when the mesh is quiet, and ends at the next alarm at the latest. Other timers
 //   of the actors' clock fire late, by at most half of the time since the last run or call: the many that only poll would
-//   take too long.
+//   take too long. But a caller that waits for a computation has to poll in time, so its leaps are short.
 // - [advance-terminates] `advance` ends when its time has come and the work is done. Later alarms could keep the mesh
 //   busy for ever, so they wait for that. If the work has no end, `advance` gives up. It says so unless the work only
 //   waits, as for a lost peer.
 
 import * as timers from 'node:timers'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
+import { POLL_MS } from '../../node/actors/call/long-calls.ts'
 import { outside } from '../../node/api/running-call.ts'
 import type { Clock } from '../../node/ports/ports.ts'
 import { acts, rests } from './actor-date.ts'
@@ -64,6 +65,8 @@ export interface TimeInit {
   readonly startAt: number
   readonly patienceMs: number
   readonly nextAlarmAt: () => number
+  /** Whether a call would time out if its caller missed its polls. */
+  readonly hasLeases: () => boolean
   readonly leapt: () => void
   /** Called once for a method that `advance` does not wait for any more. */
   readonly leftBehind: (run: Run) => void
@@ -267,7 +270,8 @@ export class MeshTime implements Runs {
   #leaps(): boolean {
     const leftMs = (this.#advances[0]?.end ?? 0) - this.#actors.now
     if (leftMs <= 0 || this.#needs.fault > 0 || this.#protocol.now < this.#calmAt) return false
-    const strideMs = Math.min(leftMs, this.#alarmInMs, (this.#actors.now - this.#ranAt) / 2) // [leap-only-when-quiet]
+    const mostMs = Math.min((this.#actors.now - this.#ranAt) / 2, this.#init.hasLeases() ? POLL_MS : Infinity)
+    const strideMs = Math.min(leftMs, this.#alarmInMs, mostMs) // [leap-only-when-quiet]
     this.#stepActors(Math.max(strideMs, this.#actors.nextInMs)) // [only-actor-clock-leaps]
     this.#init.leapt()
     return true

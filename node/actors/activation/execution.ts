@@ -62,7 +62,7 @@ import { diskFullAnswer, growthBy, mayGrow, permitFor, RECORD_BYTES, shrinks } f
 import { convertFor, heldAnswer } from './held-work.ts'
 import { type Hook, type HookChange, type HookControl, type HookParts, runHook } from './hooks.ts'
 import { checkChange } from './index-checks.ts'
-import type { Job } from './jobs.ts'
+import { isComputation, type Job } from './jobs.ts'
 import { keepEntries } from './kept-entries.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once } from './output-gate.ts'
@@ -555,6 +555,7 @@ export class Execution {
     const goesOn = (): boolean => !isOver() && job.runsSince !== undefined
     const waits = joined?.calls.waits ?? services.waits(actor)
     job.waits = waits
+    if (info.isolation !== undefined) job.isInThread = true
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
     const stored = joined?.stored ?? log.taskQueue
     const lists = kind === 'read' ? listsOf(stored, info, services.makeRef) : undefined
@@ -564,6 +565,8 @@ export class Execution {
       lowWaterMarks: resumes ? { own: 0, all: 0 } : lowWaterMarks, // the frame's marks belong to another caller
       chain,
       deadline,
+      lease: joined ? undefined : job,
+      isTimed: job.frame.isTimed,
       cancellation,
       gate,
       // A call that the method has not awaited may still be at the gate when it returns.
@@ -835,7 +838,7 @@ export class Execution {
   }
 
   #answer(job: Job, answer: Answer, gate: Gate): void {
-    const { jobs, gate: output } = this.#init
+    const { jobs, gate: output, services } = this.#init
     const bytes = payloadOf(answer)
     if (bytes >= LARGE_PAYLOAD_BYTES) {
       jobs.addBytes(job, bytes)
@@ -843,6 +846,9 @@ export class Execution {
     }
     const costMs = Math.floor(job.costMs)
     const timed = costMs > 0 ? { ...answer, costMs } : answer
-    output.answer(timed, gate, (final) => jobs.answer(job, final))
+    // A controller may make thousands of short calls to its workers, and its own caller has to wait for all of them.
+    const isComputed = job.frame.chain.length > 0 && isComputation(job, services.clock.now())
+    const marked = isComputed ? { ...timed, isComputed } : timed
+    output.answer(marked, gate, (final) => jobs.answer(job, final))
   }
 }

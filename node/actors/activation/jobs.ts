@@ -23,10 +23,11 @@ import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
 import { callerGone } from '../call/call-errors.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import type { Holder } from '../call/cycles.ts'
+import { DEFAULT_TIMEOUT_MS, POLL_MS } from '../call/long-calls.ts'
 import { GRACE_MS, type NestedCalls } from '../call/nested-calls.ts'
 import { Patience } from '../call/patience.ts'
 import type { Waits } from '../call/waits.ts'
-import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
+import type { Answer, CallFrame, CancelFrame, PollFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
 import { compareAges } from '../messages/transaction-frames.ts'
 import { type Activity, type Lock, type RunDetails, type Running, waitingOf } from './activity.ts'
@@ -39,6 +40,7 @@ import type { EndClaim, HostServices } from './services.ts'
 
 export const MOVING: Answer = { kind: 'retry', why: 'the actor is moving' }
 export const TOO_LATE: Answer = { kind: 'retry', why: 'it waited too long' }
+const RUNNING: Answer = { kind: 'running' }
 
 export interface Job {
   /** Its call's ID as text. It is kept, because a new string would be hashed again for each lookup. */
@@ -50,6 +52,8 @@ export interface Job {
   readonly cancellation: Cancellation
   readonly arrivedAt: number
   /** When the last of its callers stops waiting. */
+  awaitedUntil: number
+  /** When it is cancelled. That is later than `awaitedUntil` if its actor finishes it without a caller. */
   deadline: number
   /** Set while its method waits for something; see {@link Jobs.whileWanted}. */
   timer?: { cancel(): void } | undefined
@@ -65,6 +69,10 @@ export interface Job {
   heldBytes: number
   /** Its change is in the log. */
   isRecorded: boolean
+  /** Its method runs in a thread of its own. */
+  isInThread?: boolean
+  /** When its method has made its last checkpoint, on the monotonic clock. */
+  checkpointedAt?: number
   /** Its method has ended with a result. */
   hasReturned?: boolean
   /** Set while the call is registered for a poison check (poison-checks.ts). */
@@ -91,6 +99,20 @@ export interface Job {
 export function tell({ replies }: Job, answer: Answer): void {
   for (const reply of replies.values()) reply(answer)
 }
+
+/** [only-computations-run-long], for a job whose method runs or has just ended. */
+export function isComputation({ isInThread, checkpointedAt = -Infinity, waits }: Job, now: number): boolean {
+  return (
+    isInThread === true || now - Math.max(checkpointedAt, waits?.computedAt ?? -Infinity) < DEFAULT_TIMEOUT_MS
+  )
+}
+
+/**
+ * Such a job renews its own lease, because it has to be finished even if its caller has died [enqueued-call-finishes]. A caller
+ * that has cancelled it, or set a time-out, does not want it to go on for hours.
+ */
+const outlivesCaller = ({ frame, isEntered, replies }: Job): boolean =>
+  isFromTaskQueue(frame.id) || (isEntered === true && !frame.isTimed && replies.size > 0)
 
 function unwatch(job: Job): void {
   job.timer?.cancel()
@@ -140,6 +162,8 @@ export class Jobs {
   /** Made once: thousands of calls may be refused in one round of the event loop, and an error costs more than a call. */
   #fullAnswer: Answer | undefined
   #usedAt = 0
+  /** When a computation was last seen to hold up the mailbox. */
+  #computedAt = Number.NEGATIVE_INFINITY
   #problem = ''
   /** The calls that the latest hook or the deletion waits for, while the queued calls wait for that. */
   hook: Waits | undefined
@@ -204,9 +228,44 @@ export class Jobs {
     if (!job.replies.has(frame.token)) job.replies.set(frame.token, reply)
     if (job.replies.size > SEND_ATTEMPTS && isSend(frame.id))
       job.replies.delete(job.replies.keys().next().value!)
-    job.deadline = Math.max(job.deadline, this.#clock.now() + frame.leftMs)
+    this.#extend(job, frame.leftMs)
     this.#tellProblem(job)
+    if (this.#runsLong(job)) job.replies.get(frame.token)?.(RUNNING)
     return true
+  }
+
+  /** Renews the lease of a call (call/long-calls.ts). */
+  poll({ id, token, leftMs }: PollFrame): void {
+    const job = this.find(id)
+    const reply = job?.replies.get(token)
+    // Without an answer, a caller that is over sends the whole call, and learns that it has expired.
+    if (job === undefined || reply === undefined || this.#services.isGone(id.caller) || !this.#runsLong(job))
+      return
+    this.#extend(job, leftMs)
+    reply(RUNNING)
+  }
+
+  /** A caller waits for the job for `leftMs` more. */
+  #extend(job: Job, leftMs: number): void {
+    job.awaitedUntil = Math.max(job.awaitedUntil, this.#clock.now() + leftMs)
+    // The running call has to last as long as its repeat waits [repeats-share-answer].
+    for (const each of [job, ...this.#twinsOf(job)]) each.deadline = Math.max(each.deadline, job.awaitedUntil)
+  }
+
+  /** [only-computations-run-long] */
+  #runsLong(job: Job): boolean {
+    if (!job.isQueued) return this.#computes(job)
+    return !job.frame.transaction && !job.frame.system && this.#isHeldByComputation()
+  }
+
+  #computes(job: Job): boolean {
+    return job.runsSince !== undefined && isComputation(job, this.#clock.now())
+  }
+
+  #isHeldByComputation(): boolean {
+    const isHeld = this.#turn !== undefined && this.#computes(this.#turn)
+    if (isHeld) this.#computedAt = this.#clock.now()
+    return isHeld
   }
 
   /** Makes the job for a new call. Undefined if there was no room; then the call has been answered. */
@@ -225,6 +284,7 @@ export class Jobs {
       replies: new Map<string, Reply>().set(frame.token, reply),
       cancellation: new Cancellation(),
       arrivedAt,
+      awaitedUntil: arrivedAt + frame.leftMs,
       deadline: arrivedAt + frame.leftMs,
       alarm,
       isQueued: false,
@@ -238,8 +298,7 @@ export class Jobs {
     this.#services.backlog.add(frame)
     if (frame.key !== undefined) {
       this.#setWithKey(frame.key, [...this.withKey(frame.key), job])
-      // The running call has to last as long as its repeat waits [repeats-share-answer].
-      for (const other of this.#twinsOf(job)) other.deadline = Math.max(other.deadline, job.deadline)
+      this.#extend(job, frame.leftMs)
     }
     return job
   }
@@ -276,10 +335,10 @@ export class Jobs {
 
   /** The job, or else a repeat of it, if a caller still waits for that. */
   awaited(job: Job): Job | undefined {
-    return [job, ...this.repeatsOf(job)].find(({ frame, replies, arrivedAt }) => {
+    return [job, ...this.repeatsOf(job)].find(({ frame, replies, awaitedUntil }) => {
       if (isFromTaskQueue(frame.id) || replies.size === 0 || this.#services.isGone(frame.id.caller))
         return false
-      return this.#clock.now() < arrivedAt + frame.leftMs
+      return this.#clock.now() < awaitedUntil
     })
   }
 
@@ -306,7 +365,8 @@ export class Jobs {
     } else {
       // Calls that wait for a start are late for another reason, which their callers are told.
       const first = this.owner.hasObject ? this.#firstBefore(frame) : undefined
-      if (isFull || backlog.isBehind(frame, first?.arrivedAt, this.#patience)) return overloadedAnswer()
+      if (isFull || backlog.isBehind(frame, first && this.#lateSince(first, frame), this.#patience))
+        return overloadedAnswer()
     }
     return this.#makeRoom(frame) ? undefined : this.#full(frame)
   }
@@ -315,6 +375,12 @@ export class Jobs {
   #firstBefore(frame: CallFrame): Job | undefined {
     const isInCrowd = this.#mailbox.callers >= CROWD && userOf(frame) !== ''
     return this.#mailbox.firstOf(callerOf(frame)) ?? (isInCrowd ? this.first : undefined)
+  }
+
+  /** A new call without a time-out would wait for computations, so the time that `first` has spent behind them is no overload. */
+  #lateSince(first: Job, { isTimed }: CallFrame): number {
+    if (isTimed) return first.arrivedAt
+    return this.#isHeldByComputation() ? this.#clock.now() : Math.max(first.arrivedAt, this.#computedAt)
   }
 
   /** [unchecked-may-have-run] */
@@ -423,11 +489,18 @@ export class Jobs {
   whileWanted<T>(job: Job, run: Promise<T>): Promise<T | undefined> {
     const { promise, resolve, reject } = Promise.withResolvers<T | undefined>()
     const leftMs = (): number => Math.min(Math.max(0, job.deadline - this.#clock.now()), MAX_TIMEOUT_MS)
+    // A lease is renewed long before its end, because nested calls have only the time that is left of it.
+    const pauseMs = (): number =>
+      Math.max(leftMs() - DEFAULT_TIMEOUT_MS + POLL_MS, Math.min(leftMs(), POLL_MS))
     const look = (): void => {
-      if (leftMs() > 0) job.timer = this.#clock.setTimer(leftMs(), look)
+      if (outlivesCaller(job) && this.#computes(job))
+        job.deadline = Math.max(job.deadline, this.#clock.now() + DEFAULT_TIMEOUT_MS)
+      if (leftMs() > 0) job.timer = this.#clock.setTimer(pauseMs(), look)
       else job.cancellation.cancel()
     }
-    job.timer = this.#clock.setTimer(leftMs(), look)
+    job.timer = this.#clock.setTimer(pauseMs(), look)
+    // If each level of nested calls waited for the next frame of its caller, the first lease could end before it is renewed.
+    if (job.waits && !job.alarm) job.waits.onLong = () => this.#computes(job) && tell(job, RUNNING)
     job.cancellation.listen(() => {
       if (job.timer === undefined) return
       job.timer.cancel()

@@ -53,7 +53,7 @@ export function expecting(
     : undefined
   if (end === undefined) return reply
   return (answer) => {
-    if (answer.kind !== 'waiting') end()
+    if (answer.kind !== 'waiting' && answer.kind !== 'running') end()
     reply(answer)
   }
 }

@@ -37,6 +37,7 @@ import { anySignal, unlessAborted } from './cancellation.ts'
 import { goesToNextHolder, takeForwarded } from './forwarded.ts'
 import { type InternalOptions, ON_COST } from './internal-options.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
+import { DEFAULT_TIMEOUT_MS } from './long-calls.ts'
 import { REFUSAL_PAUSE_MS } from './outage.ts'
 import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
 import { madeThrough } from './ref.ts'
@@ -47,8 +48,6 @@ import { through } from './through.ts'
 import { Unanswered } from './unanswered.ts'
 import type { Waits } from './waits.ts'
 import { CallWindow, type Leave } from './window.ts'
-
-export const DEFAULT_TIMEOUT_MS = 30_000
 
 /** With more open calls, several changes of the registry share one scan of them. */
 const MANY_CALLS = 1000
@@ -99,6 +98,11 @@ export class Client {
   /** Number of sends that are being delivered from here. */
   get delivering(): number {
     return this.#deliveries.size + this.#sendWindow.size
+  }
+
+  /** Whether a call from here lasts only as long as its lease is renewed (long-calls.ts). */
+  get hasLeases(): boolean {
+    return this.#calls.keys().some((call) => call.isLeased)
   }
 
   /** The open calls and sends that the app began before {@link shut}. */
@@ -262,6 +266,8 @@ export class Client {
       refuseKey(options, `restoring or copying ${target.key} is no call of a method`, 'Do it without one')
     const key = keyOf(options, method, encoded)
     const leftMs = bounds === undefined ? timeoutMs : bounds.deadline - this.#services.clock.now()
+    const limitMs = options.timeoutMs === undefined ? Number.POSITIVE_INFINITY : timeoutMs
+    const isRenewable = how === 'call' && scope?.transaction === undefined // [only-computations-run-long]
     // Calls of the runtime still pass: they store dead letters, and free the slots of step limits.
     const isTooLate = this.#isShut && scope === undefined && !isForRuntime(target.type)
     return {
@@ -272,10 +278,12 @@ export class Client {
       // A nested call has no more time than the call that made it, because nobody waits for its answer longer than
       // that.
       timeoutMs: Math.min(timeoutMs, leftMs),
+      limitMs: isRenewable ? limitMs : undefined,
+      isTimed: limitMs < NO_LIMIT_MS || bounds?.isTimed,
+      outer: bounds && { scope: bounds, timeoutMs },
       retries: options.maxRetries ?? target.info?.maxRetries ?? -1,
       // A cancelled step still waits for its calls, or their compensation could overtake them [compensation-waits].
       signal: how === 'call' && scope?.flow !== undefined ? options.signal : signal,
-      ...(leftMs < timeoutMs && { isForAnother: true as const }),
       ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
       ...(options[ON_COST] && { onCost: options[ON_COST] }),

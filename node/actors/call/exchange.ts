@@ -13,6 +13,7 @@ import {
   type CallFrame,
   type CancelFrame,
   type Frame,
+  type PollFrame,
   type Reply,
   refusal,
 } from '../messages/frames.ts'
@@ -23,6 +24,7 @@ import { isCallOf, isPlainCall } from './plain-calls.ts'
 export interface CallServer {
   receive(frame: CallFrame, reply: Reply): void
   cancel(frame: CancelFrame): void
+  poll(frame: PollFrame): void
   probe(frame: ProbeFrame): void
   refuse(frame: RefuseFrame): void
 }
@@ -86,6 +88,12 @@ export class Exchange {
     else this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame })
   }
 
+  /** Best effort. Without an answer, the caller sends the whole call again. */
+  poll(to: PeerId, frame: PollFrame): void {
+    if (to === this.#mesh.self) this.#server.poll(frame)
+    else this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame })
+  }
+
   /** Sends a frame to another peer. Best effort: the waiting peer repeats it. */
   notify(to: PeerId, frame: ProbeFrame | RefuseFrame): void {
     this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame })
@@ -113,7 +121,10 @@ export class Exchange {
     } else if (isAmong(role, HOSTS)) this.#serve(from, frame, reply)
     else if (frame.kind === 'call' && !isPlainCall(from, frame))
       reply(refusal(notAllowed(this.#mesh, 'this call', from, HOSTS)))
-    else if ((frame.kind === 'call' || frame.kind === 'cancel') && isCallOf(from, frame))
+    else if (
+      (frame.kind === 'call' || frame.kind === 'cancel' || frame.kind === 'poll') &&
+      isCallOf(from, frame)
+    )
       this.#serve(from, { ...frame, token: tokenOf(from, token) }, reply)
   }
 
@@ -126,6 +137,7 @@ export class Exchange {
         answer(reply)
       })
     } else if (frame.kind === 'cancel') this.#server.cancel(frame)
+    else if (frame.kind === 'poll') this.#server.poll(frame)
     else if (frame.kind === 'answer') this.#hear(frame.token, frame.answer)
     else if (frame.kind === 'probe') this.#server.probe(frame)
     else this.#server.refuse(frame)

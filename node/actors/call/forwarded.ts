@@ -21,11 +21,21 @@ export interface Forwarded {
   readonly trace: TraceHeaders | undefined
 }
 
-const current = new AsyncLocalStorage<{ call: Forwarded | undefined }>()
+interface Slot {
+  call: Forwarded | undefined
+  /** True once the process has ended, or has gone to another holder [lease-needs-a-waiter]. */
+  readonly isDetached: () => boolean
+}
+
+const current = new AsyncLocalStorage<Slot>()
 
 /** The first call that `work` makes to that actor gets its ID. A deletion, for example, makes it only after a look at the registry. */
-export function forwarding<Result>(call: Forwarded, work: () => Promise<Result>): Promise<Result> {
-  const slot: { call: Forwarded | undefined } = { call }
+export function forwarding<Result>(
+  call: Forwarded,
+  isDetached: Slot['isDetached'],
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const slot: Slot = { call, isDetached }
   return current.run(slot, work).finally(() => {
     slot.call = undefined
   })
@@ -45,5 +55,6 @@ export function takeForwarded(actor: ActorKey) {
   const { id, lowWaterMarks, at, isRepeat, lost, trace } = slot.call
   slot.call = undefined
   const identity = { id, lowWaterMarks: () => lowWaterMarks }
-  return { identity, seed: { id: '', at }, lost, trace, forwarded: isRepeat ? 'again' : 'first' } as const
+  const forwarded = isRepeat ? 'again' : 'first'
+  return { identity, seed: { id: '', at }, lost, trace, forwarded, isDetached: slot.isDetached } as const
 }

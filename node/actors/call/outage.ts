@@ -22,8 +22,6 @@ export interface Outgoing {
   readonly target: Target
   readonly method: string
   readonly timeoutMs: number
-  /** The time limit is what remained to the method that makes this call. */
-  readonly isForAnother?: true
 }
 
 export class Outage {
@@ -54,7 +52,7 @@ export class Outage {
   }
 
   /** The error when the time is over: the actor was either unavailable, or there and too slow. */
-  timedOut(call: Outgoing, executed: Executed): Error {
+  timedOut(call: Outgoing & Parameters<typeof timedOut>[2], executed: Executed): Error {
     if (this.why === undefined || this.#since === undefined)
       return timedOut(call.target, call.method, call, executed)
     return unavailable(call.target, this.why, this.#clock.now() - this.#since, executed)

@@ -72,7 +72,9 @@ import type { CallServices } from './call-services.ts'
 import type { Listener } from './exchange.ts'
 import { nameOfCall } from './keys.ts'
 import { locate, notConnected } from './locate.ts'
+import { DEFAULT_TIMEOUT_MS, POLL_MS } from './long-calls.ts'
 import { Outage, type Outgoing, PAUSE_MOST_MS, postponedFor, REFUSAL_PAUSE_MS } from './outage.ts'
+import type { CallScope } from './scope.ts'
 import { initFor, noteExists } from './target.ts'
 import type { Waiting } from './waits.ts'
 
@@ -84,8 +86,8 @@ const RESEND_MS = 3000
 /** Large arguments get as much time as the slowest link needs for them, because each copy makes its queue longer. */
 const SLOWEST_BYTES_PER_MS = 1024
 /**
- * For so long after its start, a keyed call outlives its boot [keyed-call-survives-fencing]. Actors remember a session
- * three times as long.
+ * For so long after its start, or after it was last `running`, a keyed call outlives its boot [keyed-call-survives-fencing].
+ * Actors remember a session three times as long.
  */
 const REPEAT_MS = 5 * 60_000
 
@@ -103,6 +105,16 @@ export interface OutgoingCallInit extends Outgoing {
   readonly forwarded?: 'first' | 'again'
   /** True once the run that has made the call was given up [abandoned-run-stops-calling]. */
   readonly isOrphan?: (() => boolean) | undefined
+  /** As in `forwarding`. */
+  readonly isDetached?: () => boolean
+  /** How long it may last in all, if its host renews its lease [time-out-is-final]. Undefined: no longer than `timeoutMs`. */
+  readonly limitMs?: number | undefined
+  /** As in {@link CallFrame}. */
+  readonly isTimed?: boolean | undefined
+  /** For a nested call: the run that has made it, whose deadline may move, and the time that the call would have by itself. */
+  readonly outer?:
+    | { readonly scope: Pick<CallScope, 'deadline' | 'signal' | 'waits'>; readonly timeoutMs: number }
+    | undefined
   /** -1: no limit except the time. */
   readonly retries: number
   /** An abort ends the call at once, and it is never sent again. */
@@ -152,6 +164,12 @@ interface Sent extends Address {
   readonly token: string
   /** When the frame was last put on a stream. -∞: it must be sent now. */
   at: number
+  /** When the next `poll` is due, unless the whole frame is due before. */
+  pollAt: number
+  /** The latest frame was a `poll`. */
+  isPolled: boolean
+  /** When its host has last answered `running`. */
+  runningAt: number
   delivered: boolean
   /** Its frames that may have left this peer. */
   frames: number
@@ -172,7 +190,12 @@ const noWatch = (): void => {}
 export class OutgoingCall implements Waiting, Listener {
   readonly #services: CallServices
   readonly #init: OutgoingCallInit
-  readonly #deadline: number
+  readonly #startedAt: number
+  /** The end of its lease, once that was renewed (long-calls.ts). */
+  #leasedUntil = Number.NEGATIVE_INFINITY
+  /** When a host has last answered `running`. */
+  #runningAt: number | undefined
+  isLong = false
   #done: OnCallEnd | undefined
   /** Gets {@link dueAt} when the loop has ended. */
   #watch: (dueAt: number) => void = noWatch
@@ -212,7 +235,7 @@ export class OutgoingCall implements Waiting, Listener {
   constructor(services: CallServices, init: OutgoingCallInit) {
     this.#services = services
     this.#init = init
-    this.#deadline = services.clock.now() + init.timeoutMs
+    this.#startedAt = services.clock.now()
     this.#seed = init.seed ?? { id: '', at: Math.floor(services.clock.wall()) }
     this.#lost = init.lost ?? 0
     this.#order = services.repeats.number()
@@ -248,12 +271,25 @@ export class OutgoingCall implements Waiting, Listener {
     return { actor: this.#init.target.key, at, id: this.#identity.id, token }
   }
 
+  /** Whether it would time out without the answers `running`. */
+  get isLeased(): boolean {
+    return this.#runningAt !== undefined && this.#init.timeoutMs < NO_LIMIT_MS / 2
+  }
+
+  get #deadline(): number {
+    const { outer, timeoutMs } = this.#init
+    const until = outer
+      ? Math.min(this.#startedAt + outer.timeoutMs, outer.scope.deadline)
+      : this.#startedAt + timeoutMs
+    return Math.max(until, this.#leasedUntil)
+  }
+
   /** When the call must be checked if nothing happens before. Infinity if its own loop does that. */
   get dueAt(): number {
     if (this.#isOver || this.#signal !== undefined) return Number.POSITIVE_INFINITY
     if (this.#turn !== undefined) return this.#turn.at
     if (this.#sent === undefined) return Number.POSITIVE_INFINITY
-    return Math.min(this.#deadline, this.#sent.at + this.#resendMs)
+    return this.#nextAt(this.#sent)
   }
 
   /** `watch` has to call {@link look} at the time that it gets, or a little earlier. */
@@ -358,8 +394,10 @@ export class OutgoingCall implements Waiting, Listener {
     if (answer !== undefined) return this.#take(answer)
     if (this.#services.closed())
       throw new MeshUnavailableError('this node was closed during the call', { executed: this.#executed })
-    if (this.#services.clock.now() >= this.#deadline) throw this.#outage.timedOut(this.#init, this.#executed)
-    if (this.#reliesOnKey && this.#ageMs >= REPEAT_MS) throw repeatedTooLate(this.#init.target)
+    const now = this.#services.clock.now()
+    if (now >= this.#deadline) this.#timeOut()
+    if (this.#reliesOnKey && now - (this.#runningAt ?? this.#startedAt) >= REPEAT_MS)
+      throw repeatedTooLate(this.#init.target)
     if (
       this.isForwarded &&
       !this.#services.mesh.registry?.attached.has(this.#init.identity!.id.caller as BootId)
@@ -392,7 +430,7 @@ export class OutgoingCall implements Waiting, Listener {
       throw new MeshUnavailableError(`${this.#init.chain.at(-1)} has given up the run that made this call`, {
         executed: 'unknown',
       })
-    const due = isNew || now >= sent.at + this.#resendMs
+    const due = isNew || now >= this.#resendAt(sent)
     const turnAt = due ? this.#turnAt(owner, !isNew && Number.isFinite(sent.at), now) : now
     if (turnAt > now) return turnAt - now > PAUSE_MOST_MS ? this.#rest() : this.#wait(turnAt - now)
     this.#turn = undefined
@@ -400,10 +438,13 @@ export class OutgoingCall implements Waiting, Listener {
       if (this.#services.mesh.registry?.boots.get(sent.boot)?.status !== 'live') this.#noteLoss()
       this.#countRetry('its host was lost')
     }
+    // A computation that has reached its next host has the time of a new call there.
+    if (isNew && sent !== undefined && Number.isFinite(sent.runningAt)) this.#renew(now)
+    if (!due && now >= sent.pollAt) this.#poll(sent, now)
     if (due && !this.#send(entry, owner, isNew))
       return this.#unavailable(notConnected(this.#services.mesh, owner), PAUSE_MOST_MS)
     if (this.#answer !== undefined) return
-    if (!due) return this.#wait(Math.min(this.#deadline, sent.at + this.#resendMs) - now)
+    if (!due) return this.#wait(this.#nextAt(sent) - now)
     this.#rest()
   }
 
@@ -444,11 +485,70 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   get #ageMs(): number {
-    return this.#services.clock.now() - (this.#deadline - this.#init.timeoutMs)
+    return this.#services.clock.now() - this.#startedAt
   }
 
-  get #resendMs(): number {
-    return Math.max(RESEND_MS, this.#transferMs)
+  #nextAt(sent: Sent): number {
+    return Math.min(this.#deadline, this.#resendAt(sent), sent.pollAt)
+  }
+
+  /** While the host answers each `poll`, the whole frame is not sent again. */
+  #resendAt({ at, runningAt }: Sent): number {
+    if (!Number.isFinite(at)) return at
+    return Math.max(at + Math.max(RESEND_MS, this.#transferMs), runningAt + POLL_MS + RESEND_MS)
+  }
+
+  /** [lease-needs-a-waiter] */
+  get #isAbandoned(): boolean {
+    const { isOrphan, isDetached, outer } = this.#init
+    return isOrphan?.() === true || isDetached?.() === true || outer?.scope.signal.aborted === true
+  }
+
+  /** The end of a lease that begins now [time-out-is-final]. */
+  #leaseFrom(now: number): number {
+    return Math.min(now + DEFAULT_TIMEOUT_MS, this.#startedAt + (this.#init.limitMs ?? 0))
+  }
+
+  #renew(now: number): void {
+    if (!this.#isAbandoned) this.#leasedUntil = this.#leaseFrom(now)
+  }
+
+  #poll(sent: Sent, now: number): void {
+    sent.pollAt = now + POLL_MS
+    if (this.#isAbandoned || this.#identity === undefined) return
+    sent.isPolled = true
+    const leftMs = Math.max(0, this.#leaseFrom(now) - now)
+    const { boot, token } = sent
+    this.#services.exchange.poll(peerOfBoot(boot), {
+      kind: 'poll',
+      token,
+      id: this.#identity.id,
+      actor: this.to,
+      leftMs,
+    })
+  }
+
+  #hearRunning(sent: Sent): void {
+    if (this.#isAbandoned) return
+    const now = this.#services.clock.now()
+    const isFirst = !this.isLong
+    this.isLong = true
+    this.#runningAt = now
+    sent.runningAt = now
+    this.#knownOutage = undefined
+    this.#renew(now)
+    if (!sent.isPolled) sent.pollAt = now // Only a `poll` renews the lease at the host.
+    this.look()
+    if (isFirst) this.#init.outer?.scope.waits?.onLong?.()
+  }
+
+  #timeOut(): never {
+    const { outer, isOrphan } = this.#init
+    // A cancelled step has waited for its call [compensation-waits]. After a checkpoint, that would go on without a caller.
+    if (this.isLong && outer?.scope.signal.aborted && !isOrphan?.()) this.#cancelAtHost()
+    const timeoutMs = this.#deadline - this.#startedAt
+    const isForAnother = outer !== undefined && this.#deadline < this.#startedAt + outer.timeoutMs
+    throw this.#outage.timedOut({ ...this.#init, timeoutMs, isForAnother }, this.#executed)
   }
 
   get #transferMs(): number {
@@ -475,6 +575,9 @@ export class OutgoingCall implements Waiting, Listener {
         isSentBack: false,
         token,
         at: now,
+        pollAt: now,
+        isPolled: false,
+        runningAt: Number.NEGATIVE_INFINITY,
         delivered: false,
         frames: 0,
         mayHaveRun: 0,
@@ -483,6 +586,8 @@ export class OutgoingCall implements Waiting, Listener {
     }
     const sent = this.#sent
     sent.at = now
+    sent.pollAt = now + POLL_MS
+    sent.isPolled = false
     sent.frames++
     const frame: CallFrame = {
       kind: 'call',
@@ -496,6 +601,7 @@ export class OutgoingCall implements Waiting, Listener {
       args,
       seed: this.#seed,
       leftMs: Math.max(0, this.#deadline - now),
+      ...(this.#init.isTimed && { isTimed: true }),
       ...(incarnation ? { incarnation } : {}),
       ...(this.#init.version !== undefined && { version: this.#init.version }),
       ...(system && { system }),
@@ -531,25 +637,31 @@ export class OutgoingCall implements Waiting, Listener {
     return true
   }
 
-  /** The caller aborts the call. Tells the host of the latest attempt; earlier hosts were replaced. */
+  /** The caller aborts the call. */
   handleEvent(): void {
     const { target, method, signal } = this.#init
-    if (this.#sent !== undefined && this.#identity !== undefined) {
-      const { boot, token } = this.#sent
-      const { id } = this.#identity
-      this.#services.exchange.cancel(peerOfBoot(boot), { kind: 'cancel', token, id, actor: target.key })
-    }
+    this.#cancelAtHost()
     this.#end(undefined, cancelled(target, method, signal, this.#executed))
+  }
+
+  /** Tells the host of the latest attempt; earlier hosts were replaced. */
+  #cancelAtHost(): void {
+    if (this.#sent === undefined || this.#identity === undefined) return
+    const { boot, token } = this.#sent
+    const { id } = this.#identity
+    this.#services.exchange.cancel(peerOfBoot(boot), { kind: 'cancel', token, id, actor: this.to })
   }
 
   hear(_token: string, answer: Answer): void {
     const { onCost } = this.#init
     if (onCost && 'costMs' in answer) queueMicrotask(() => onCost(answer.costMs ?? 0)) // It may throw.
+    if ('isComputed' in answer && answer.isComputed) this.isLong = true
     if (answer.kind === 'result') {
       this.#isFinal = true
       noteExists(this.#init.target, true)
       this.#end(answer)
     } else if (answer.kind === 'waiting') this.#outage.note(answer.why)
+    else if (answer.kind === 'running') this.#hearRunning(this.#sent!)
     else {
       this.#answer = answer
       this.look()
@@ -570,8 +682,7 @@ export class OutgoingCall implements Waiting, Listener {
   async #take(answer: Answer): Promise<void> {
     if (answer.kind === 'error') {
       // The host aborts the method when the time is over, and what that throws can be faster than the timer here.
-      if (this.#services.clock.now() >= this.#deadline)
-        throw this.#outage.timedOut(this.#init, this.#executed)
+      if (this.#services.clock.now() >= this.#deadline) this.#timeOut()
       if (answer.isPostponed && this.#init.timeoutMs >= NO_LIMIT_MS)
         return this.#postpone(answer.error.message)
       this.#isFinal = true

@@ -136,6 +136,10 @@ export const lateCall = (): StateError =>
 
 type Outbox = Pick<TaskQueueView, 'send'>
 
+interface Lease {
+  readonly deadline: number
+}
+
 export interface CallScopeInit {
   readonly transaction?: InTransaction | undefined
   readonly watched?: WatchedReads | undefined
@@ -153,6 +157,10 @@ export interface CallScopeInit {
   readonly chain: readonly ActorKey[]
   /** When the caller stops waiting, on the clock of this peer. */
   readonly deadline: number
+  /** Has a later deadline, once the lease of the call was renewed (long-calls.ts). */
+  readonly lease?: Lease | undefined
+  /** As in `CallFrame`. */
+  readonly isTimed?: boolean | undefined
   readonly cancellation: Cancellation
   /** Resolves when others may see the state that the call has seen [output-gate]. */
   readonly gate: () => Promise<void>
@@ -193,7 +201,9 @@ export class CallScope implements RunningCall {
   readonly #lists: TaskQueueLists | undefined
   readonly lowWaterMarks: CallLowWaterMarks
   readonly chain: readonly ActorKey[]
-  readonly deadline: number
+  readonly #deadline: number
+  readonly #lease: Lease | undefined
+  readonly isTimed: boolean | undefined
   readonly #cancellation: Cancellation
   open = true
   readonly #gate: () => Promise<void>
@@ -220,7 +230,9 @@ export class CallScope implements RunningCall {
     this.#lists = init.lists
     this.lowWaterMarks = init.lowWaterMarks
     this.chain = init.chain
-    this.deadline = init.deadline
+    this.#deadline = init.deadline
+    this.#lease = init.lease
+    this.isTimed = init.isTimed
     this.#cancellation = init.cancellation
     this.#gate = init.gate
     this.#goesOn = init.goesOn
@@ -230,6 +242,11 @@ export class CallScope implements RunningCall {
     this.strayed = strayed
     this.origin = origin
     this.#span = init.span
+  }
+
+  /** When the caller stops waiting, as far as that is known now. */
+  get deadline(): number {
+    return Math.max(this.#deadline, this.#lease?.deadline ?? Number.NEGATIVE_INFINITY)
   }
 
   run<T>(work: () => T): T {

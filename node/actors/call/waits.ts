@@ -12,6 +12,8 @@ export interface Waiting {
   readonly to: ActorKey
   /** Undefined while the call is on no host, or its answer has arrived: then its caller can continue by itself. */
   readonly awaited: Awaited | undefined
+  /** Its host has said that it is a computation, or waits behind one [only-computations-run-long]. */
+  readonly isLong?: boolean
 }
 
 export type LookForCycle = (waits: Waits) => void
@@ -28,6 +30,8 @@ const OWN_CALL_MS = 1000
 export class Waits {
   /** The actor whose method runs. */
   readonly actor: ActorKey
+  /** Called when one of its calls turns out to be long. */
+  onLong: (() => void) | undefined
   readonly #boot: string
   readonly #run: number
   readonly #clock: Clock
@@ -36,6 +40,7 @@ export class Waits {
   #calls: Map<Waiting, number> | undefined
   #made = 0
   #leaving = 0
+  #computedAt = Number.NEGATIVE_INFINITY
   #timer: { cancel(): void } | undefined
   #pause: Backoff | undefined
 
@@ -60,6 +65,11 @@ export class Waits {
       from > this.#clock.now() ? undefined : call.awaited,
     )
     return awaited.some((each) => each === undefined) ? undefined : (awaited as readonly Awaited[])
+  }
+
+  /** When the run has last waited for a computation, on the monotonic clock. -∞ if it never has. */
+  get computedAt(): number {
+    return this.#calls?.keys().some(({ isLong }) => isLong) ? this.#clock.now() : this.#computedAt
   }
 
   /** The actors from which it waits for an answer, each once. */
@@ -87,6 +97,7 @@ export class Waits {
     else if (this.#timer === undefined) this.#arm(LOOK_FIRST_MS)
     return () => {
       calls.delete(call)
+      if (call.isLong) this.#computedAt = this.#clock.now()
       if (calls.size > 0) return
       this.#timer?.cancel()
       this.#timer = undefined

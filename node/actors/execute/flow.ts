@@ -33,8 +33,6 @@ import { FrozenCopies, storing } from './frozen-copies.ts'
 import { limitOf } from './step-limit.ts'
 import type { Updates } from './updates.ts'
 
-/** Longer than a model takes for an answer. */
-const STEP_MS = 10 * 60_000
 const MAX_NAME_LENGTH = 256
 
 type Closure = (...args: never[]) => unknown
@@ -330,12 +328,12 @@ function checkName(name: string, used: ReadonlyMap<string, unknown>): void {
 
 function stepOptions(name: string, options: StepOptions, usual: RetryPolicy): NameOptions {
   checkNames(options, { ...usual, ...MARKS, timeoutMs: true, limit: true }, 'options')
-  const { timeoutMs: ms = STEP_MS, cancellable: _, added: __, limit, ...retry } = options
-  if (typeof ms !== 'number' || !(ms > 0))
+  const { timeoutMs: ms, cancellable: _, added: __, limit, ...retry } = options
+  if (ms !== undefined && (typeof ms !== 'number' || !(ms > 0)))
     throw new BadInputError(`timeoutMs of "${name}" is ${inspect(ms)}: give a number of milliseconds above 0`)
   return {
     kind: 'step',
-    ms: Math.min(ms, MAX_TIMEOUT_MS),
+    ms: ms && Math.min(ms, MAX_TIMEOUT_MS),
     retry: retryPolicyOf(`"${name}": options`, retry, usual),
     limit: limitOf(name, limit),
     ...marksOf(options),

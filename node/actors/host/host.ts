@@ -34,7 +34,7 @@ import {
 } from '../call/call-errors.ts'
 import type { Holder } from '../call/cycles.ts'
 import type { RefuseFrame } from '../messages/cycle-frames.ts'
-import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
+import type { Answer, CallFrame, CancelFrame, PollFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, MOVED, refusal } from '../messages/frames.ts'
 import type { Member, Name } from '../messages/member-requests.ts'
 import { toFrame } from '../messages/remote-error.ts'
@@ -396,6 +396,10 @@ export class Host {
     this.#seen.end(frame.token, 'cancelled')
     this.#early.drop(frame.token)
     for (const jobs of this.#jobsOf(frame.actor)) jobs.cancel(frame)
+  }
+
+  poll(frame: PollFrame): void {
+    for (const jobs of this.#jobsOf(frame.actor)) jobs.poll(frame)
   }
 
   /** The run for which a call has to wait. Undefined if the call is not here, or has returned. */

@@ -12,7 +12,7 @@ import type {
   KvWatchOptions,
 } from '../../api/kv.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
-import { DEFAULT_TIMEOUT_MS } from '../call/client.ts'
+import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
 import { checkedOptions } from '../call/ref.ts'
 import { checkKey, checkPrefix, checkVersion, encodeValue, shardNames, shardOf } from './limits.ts'
 import type { ShardEntry, ShardPut } from './shard.ts'

@@ -35,7 +35,8 @@ export type NameOptions = NameMarks &
   (
     | {
         readonly kind: 'step'
-        readonly ms: number
+        /** Undefined: the default, which does not count computations. */
+        readonly ms: number | undefined
         readonly retry: Required<RetryOptions>
         readonly limit: StepLimit | undefined
       }

@@ -93,17 +93,21 @@ export interface CallFrame {
   readonly transaction?: Attempt | undefined
   /** Never sent: for a stand-in, the token of its actor's absence. */
   readonly absence?: string | undefined
-  /** How long the caller will still wait. Nested calls need not take longer. */
+  /** How long the caller will still wait, unless it hears `running` (call/long-calls.ts). */
   readonly leftMs: number
-  /** A caller has set a time-out for it, or for a call above it. So `leftMs` also holds for a long computation. */
+  /** A caller has set a time-out for it, or for a call above it. So a computation must end when `leftMs` is over, unless a `poll` renews that. */
   readonly isTimed?: true | undefined
 }
 
 export type Answer =
-  /** `costMs`: for the call option `ON_COST`. `report`: for a call of a transaction. */
+  /**
+   * `costMs`: for the call option `ON_COST`. `report`: for a call of a transaction. `isComputed`: a nested call was a
+   * computation, which may have been too short for the answer `running`.
+   */
   | {
       readonly kind: 'result'
       readonly result: Uint8Array
+      readonly isComputed?: true
       readonly costMs?: number
       readonly report?: Report
     }
@@ -118,6 +122,7 @@ export type Answer =
       readonly isRefusal?: true
       readonly isInterrupted?: true
       readonly isPostponed?: true
+      readonly isComputed?: true
       readonly costMs?: number
       readonly report?: Report
     }
@@ -132,6 +137,8 @@ export type Answer =
   | { readonly kind: 'expired'; readonly why: string; readonly executed: Executed }
   /** The call is still waiting here, for the given reason. More answers follow. */
   | { readonly kind: 'waiting'; readonly why: string }
+  /** The call is a computation, or waits behind one [only-computations-run-long]. More answers follow. */
+  | { readonly kind: 'running' }
 
 export type ErrorAnswer = Extract<Answer, { readonly kind: 'error' }>
 
@@ -149,7 +156,13 @@ export interface CancelFrame {
   readonly actor: ActorKey
 }
 
-export type Frame = CallFrame | CancelFrame | AnswerFrame | ProbeFrame | RefuseFrame
+/** Asks whether an attempt is still `running`. If so, its caller waits for `leftMs`. If not, there is no answer. */
+export interface PollFrame extends Omit<CancelFrame, 'kind'> {
+  readonly kind: 'poll'
+  readonly leftMs: number
+}
+
+export type Frame = CallFrame | CancelFrame | PollFrame | AnswerFrame | ProbeFrame | RefuseFrame
 
 export const CALL_SERVICE = 'call'
 
@@ -182,7 +195,7 @@ function errorAt(depth: number): Reader<ErrorFrame> {
 const executed = oneOf('no', 'unknown')
 export const errorFrame = errorAt(0)
 
-const extras = { costMs: optional(count), report: optional(report) }
+const extras = { costMs: optional(count), report: optional(report), isComputed: yes }
 const answer = variants<Answer, 'kind'>('kind', {
   result: { result: bytes, ...extras },
   error: { error: errorFrame, isRefusal: yes, isInterrupted: yes, isPostponed: yes, ...extras },
@@ -190,6 +203,7 @@ const answer = variants<Answer, 'kind'>('kind', {
   lost: { why: name },
   expired: { why: name, executed },
   waiting: { why: name },
+  running: {},
 })
 const edge = { actor, at: text<BootId>(), id, token: name, from: actor, by: name }
 const edges = list(object<Edge>(edge), MAX_LINKS)
@@ -234,6 +248,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     isTimed: yes,
   },
   cancel: { token: name, id, actor },
+  poll: { token: name, id, actor, leftMs: amount() },
   answer: { token: name, answer },
   probe: { token: name, found: name, todo: edges, start: edges, seen: links },
   refuse: { token: name, actor, id, run: name, cycle: list(actor), isOwn: yes },

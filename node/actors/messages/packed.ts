@@ -16,6 +16,10 @@ const CALL_AFTER = 4
 /** A call with an idempotency key or a session, as all calls of a gateway's clients are. */
 const CALL_KEYED = 5
 
+/** The bits of a call's flags. */
+const DROPS_RESULT = 1
+const IS_TIMED = 2
+
 /** Reads a frame as it arrived, packed or not. Undefined if no peer sends such a frame. */
 export const readBody = (body: unknown): Frame | undefined => (isBytes(body) ? unpack(body) : readFrame(body))
 
@@ -34,7 +38,7 @@ export function pack(body: unknown): Uint8Array | undefined {
       Math.ceil(leftMs),
       frame.asOf ?? 0,
       seed.at,
-      frame.dropsResult ? 1 : 0,
+      (frame.dropsResult ? DROPS_RESULT : 0) | (frame.isTimed ? IS_TIMED : 0),
       frame.version === undefined ? 0 : frame.version + 1,
     ]
     if (key !== undefined) {
@@ -46,9 +50,9 @@ export function pack(body: unknown): Uint8Array | undefined {
     if (kind !== CALL) counts.push(lost ?? after!)
     return packFields(kind, texts, counts, args)
   }
-  if (frame.kind !== 'answer' || frame.answer.kind !== 'result' || frame.answer.costMs || frame.answer.report)
-    return undefined
-  return packFields(RESULT, [frame.token], [], frame.answer.result)
+  if (frame.kind !== 'answer' || frame.answer.kind !== 'result') return undefined
+  const { result, costMs, report, isComputed } = frame.answer
+  return costMs || report || isComputed ? undefined : packFields(RESULT, [frame.token], [], result)
 }
 
 const isUsual = ({
@@ -106,7 +110,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const leftMs = reader.count()
   const asOf = reader.count()
   const seed = { id: seedId, at: reader.count() }
-  const dropsResult = reader.count() === 1
+  const flags = reader.count()
   const version = reader.count() - 1
   const lost = bytes[0] === CALL_AGAIN ? reader.count() : undefined
   const after = bytes[0] === CALL_AFTER ? reader.count() : undefined
@@ -132,7 +136,8 @@ function unpack(bytes: Uint8Array): Frame | undefined {
     leftMs,
     seed,
     ...(asOf > 0 && { asOf }),
-    ...(dropsResult && { dropsResult }),
+    ...((flags & DROPS_RESULT) !== 0 && { dropsResult: true }),
+    ...((flags & IS_TIMED) !== 0 && { isTimed: true }),
     ...(version >= 0 && { version }),
   }
   if (key !== undefined) return { ...call, key }

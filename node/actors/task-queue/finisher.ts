@@ -104,7 +104,7 @@ export class Finisher {
   #answered(pending: Pending, answer: Answer): void {
     const { entry: actor, services } = this.#init
     const { n, method } = pending.entry
-    if (answer.kind === 'waiting' || !this.#pending.has(n)) return
+    if (answer.kind === 'waiting' || answer.kind === 'running' || !this.#pending.has(n)) return
     const unfinished = this.entryOf(n)
     const goesOn = unfinished !== undefined && isTemporary(answer)
     if (goesOn) this.#runLater(pending)

@@ -7,6 +7,7 @@ import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { StepEntry, WorkflowHead } from '../../../checkpoint/records/workflows.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import { StepTimeoutError } from '../../api/errors.ts'
+import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { type RunSpan, tracing } from '../../ports/tracing.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { hashOf } from '../call/keys.ts'
@@ -18,6 +19,8 @@ import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import type { Place } from '../task-queue/places.ts'
 import { invoke, NOTED, type WorkflowParts } from './parts.ts'
 
+/** The time of a step without a `timeoutMs`. Longer than a model takes for an answer. */
+const STEP_MS = 10 * 60_000
 /** Compensation waits this long for a function that goes on after its time limit. Most clients of HTTP give up within it. */
 const OVERTIME_MS = 60_000
 
@@ -65,10 +68,10 @@ export class Attempt {
     { id: workflow, key, method, trace, restored }: WorkflowHead,
     step: StepEntry,
     closure: number,
-    limitMs: number,
+    timeoutMs: number | undefined,
     isLast: () => boolean,
   ): Promise<void> {
-    const { entry, info, log, taskQueue, services, waits } = this.#parts
+    const { entry, info, log, taskQueue, services } = this.#parts
     const { name, attempts: attempt } = step
     this.id = `${closure} ${attempt}`
     const { n, lowWaterMark } = taskQueue.numberOf(step)
@@ -87,17 +90,27 @@ export class Attempt {
       restored,
       isLast: () => this.#mayCleanUp(isLast()),
     })
+    const waits = this.#parts.waits()
+    const limitMs = timeoutMs ?? STEP_MS
     let isLate = false
     const timeOut = (): void => {
       if (calls.hasCleanedUp) this.#outcome = 'ambiguous'
       this.fail({ error: toFrame(tooLong(name, limitMs, calls.hasCleanedUp)) })
     }
-    this.#timer = services.clock.setTimer(limitMs, () => {
+    const look = (): void => {
+      const now = services.clock.now()
+      // The default limit begins anew after a computation [only-computations-run-long].
+      const leftMs = (info.isolation === undefined ? waits.computedAt : now) + limitMs - now
+      if (timeoutMs === undefined && leftMs > 0 && !this.#cancellation.isCancelled) {
+        this.#timer = services.clock.setTimer(leftMs, look)
+        return
+      }
       isLate = true
       if (!isLast() || !calls.hasCalled) return timeOut()
       this.#timer = services.clock.setTimer(GRACE_MS, timeOut) // [last-run-cleans-up]
       this.#askToStop()
-    })
+    }
+    this.#timer = services.clock.setTimer(limitMs, look)
     this.isAtWork = true
     this.#place?.begun()
     const outcome = await invoke(
@@ -110,7 +123,8 @@ export class Attempt {
         cancellation: this.#cancellation,
         goesOn: () => !this.#isOver,
         isOver: () => this.#isOver,
-        waits: waits(),
+        isTimed: timeoutMs !== undefined && timeoutMs < NO_LIMIT_MS,
+        waits,
         span: this.#span,
         flow: { place: 'step', ask: (request) => this.#hear(request) },
       },

@@ -808,7 +808,7 @@ export class WorkflowRun {
   }
 
   #attempt(open: Open): void {
-    const { closure, ms = 0 } = open.request
+    const { closure, ms } = open.request
     open.attempt = new Attempt(this.#parts, () => this.wake(), this.#updated, open.place)
     open.place = undefined
     this.attempts.add(open.attempt)

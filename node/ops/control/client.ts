@@ -40,7 +40,11 @@ export class ControlClient {
     ...[body]: Record<never, never> extends RequestOf<R> ? [RequestOf<R>?] : [RequestOf<R>]
   ): Promise<AnswerOf<R>> {
     const timer = route.startsWith('POST') ? setTimeout(this.#onSlow, SLOW_MS) : undefined
-    const answer = this.#socket.send(route, body, OPERATIONS[route].waitMs(body ?? {}))
+    // A call without a time-out may compute for hours, so only a silent node ends the wait.
+    const mayRunLong =
+      route === 'POST /v1/call' && (body as RequestOf<'POST /v1/call'>).timeoutMs === undefined
+    const probe = mayRunLong ? () => this.send('GET /v1/members') : undefined
+    const answer = this.#socket.send(route, body, OPERATIONS[route].waitMs(body ?? {}), probe)
     return answer.finally(() => clearTimeout(timer)) as Promise<AnswerOf<R>>
   }
 

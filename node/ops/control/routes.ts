@@ -16,6 +16,7 @@ import {
   text,
   where,
 } from '../../../checkpoint/shapes.ts'
+import { DEFAULT_TIMEOUT_MS } from '../../actors/call/long-calls.ts'
 import { LARGEST_PAGE } from '../../api/actor-list.ts'
 import type { CLOSE } from '../../api/close.ts'
 import { CallCancelledError } from '../../api/errors.ts'
@@ -24,6 +25,7 @@ import type { KvEntry } from '../../api/kv.ts'
 import type { MeshNode } from '../../api/node.ts'
 import type { RestoreProgress } from '../../api/restoring.ts'
 import { role } from '../../driver/registry-shapes.ts'
+import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { handOver } from './hand-over.ts'
 import { columnsOf } from './index-columns.ts'
 import { fromLine, toLine } from './lines.ts'
@@ -117,7 +119,7 @@ const operation = <R extends Readers, Answer>(
 /** A healthy node answers from memory. If it takes longer, it is stopped, or its machine is overloaded. */
 const ANSWER_MS = 10_000
 /** The node's own deadline fires first and says more. */
-const afterCall = (timeoutMs = 30_000): number => timeoutMs + 5_000
+const afterCall = (timeoutMs = DEFAULT_TIMEOUT_MS): number => Math.min(timeoutMs + 5_000, NO_LIMIT_MS)
 const CALL_MS = afterCall()
 /** A look-up, and then an admin call. */
 const IMPORT_MS = 2 * CALL_MS

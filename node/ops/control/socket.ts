@@ -28,6 +28,9 @@ interface Listener {
   upgrade?(socket: Duplex): void
 }
 
+/** Runs when the wait for an answer is over. If it resolves, the server is alive, and the wait begins anew. */
+type Probe = () => Promise<unknown>
+
 export class ControlSocket {
   readonly #directory: string
   readonly #delegate: SocketDelegate
@@ -39,9 +42,9 @@ export class ControlSocket {
   }
 
   /** Resolves with the body of the answer. Rejects with a ControlError: the server's, NOT_RUNNING, NOT_ALLOWED, NO_ANSWER or DATA_DIR_OTHER_FORMAT. */
-  send(route: string, body: unknown, waitMs: number): Promise<unknown> {
+  send(route: string, body: unknown, waitMs: number, probe?: Probe): Promise<unknown> {
     return new Promise((done, fail) => {
-      this.#requestWithin(waitMs, route, body, { heard: done, ended: () => done(undefined), fail })
+      this.#requestWithin(waitMs, route, body, { heard: done, ended: () => done(undefined), fail }, probe)
     })
   }
 
@@ -74,12 +77,16 @@ export class ControlSocket {
     })
   }
 
-  #requestWithin(waitMs: number, route: string, body: unknown, listener: Listener): void {
+  #requestWithin(waitMs: number, route: string, body: unknown, listener: Listener, probe?: Probe): void {
     const late = new AbortController()
     const outgoing = this.#request(route, body, listener, late.signal)
-    const deadline = setTimeout(() => {
-      listener.fail(this.#noAnswer(`did not answer within ${waitMs} ms`))
+    const giveUp = (error: unknown): void => {
+      listener.fail(error)
       late.abort()
+    }
+    const deadline = setTimeout(() => {
+      if (probe === undefined) giveUp(this.#noAnswer(`did not answer within ${waitMs} ms`))
+      else probe().then(() => outgoing.destroyed || deadline.refresh(), giveUp)
     }, waitMs)
     for (const event of ['close', 'error']) outgoing.on(event, () => clearTimeout(deadline))
   }

@@ -20,6 +20,8 @@ import type { ClientCallOptions } from './types.ts'
 
 /** Actors remember a session three times as long, so no repeat comes too late. */
 const RESEND_MS = 5 * 60_000
+const FOR_LONG_WORK =
+  '. A client waits for five minutes at most. For longer work, let a method begin it with a send, and watch its progress'
 const LONGEST_PAUSE_MS = 10_000
 /** Heartbeats until a gateway that serves nothing is left, although it knows of no fault. */
 const VAIN_BEATS = 8
@@ -141,7 +143,11 @@ export class ClientSession {
         else queueMicrotask(() => this.#sendAll()) // others may have waited behind it
       }
       const abort = () => giveUp('CALL_CANCELLED', 'was cancelled', signal?.reason)
-      const expire = () => giveUp('NO_ANSWER', 'got no answer in time', this.#outage ?? call.error)
+      const expire = (): void => {
+        const cause = this.#outage ?? call.error
+        const isSlow = cause === undefined && timeoutMs >= RESEND_MS
+        giveUp('NO_ANSWER', `got no answer in time${isSlow ? FOR_LONG_WORK : ''}`, cause)
+      }
       const waitMs = Math.min(timeoutMs, RESEND_MS)
       const timer = setTimeout(expire, waitMs)
       const forget = (): void => {

@@ -207,6 +207,7 @@ const callFrames = [
     trace: { kind: 'b' },
   },
   { kind: 'cancel', token, id, actor },
+  { kind: 'poll', token, id, actor, leftMs: 30_000 },
   {
     kind: 'probe',
     token,
@@ -221,6 +222,7 @@ const callFrames = [
     ...errors.map((error) => ({ kind: 'error', error })),
     { kind: 'retry', why: 'w', isHalted: true, needsInit: true },
     { kind: 'expired', why: 'w', executed: 'no' },
+    { kind: 'running' },
     ...['retry', 'lost', 'waiting'].map((kind) => ({ kind, why: 'w' })),
   ].map((answer) => ({ kind: 'answer', token, answer })),
 ]
