@@ -30,7 +30,7 @@ import {
 import { type CallId, callId, type FirstSend, firstSend } from './call-table.ts'
 import { kept } from './kept.ts'
 import { type CallKey, callKey } from './key-table.ts'
-import { afterThrow, type Seed, seed } from './seed.ts'
+import { afterThrow, MAX_SEED_ID, type Seed, seed } from './seed.ts'
 import { type StepEntry, stepEntry, type WorkflowHead, WorkflowTable, workflowHead } from './workflows.ts'
 
 /** The caller's tracing context, as HTTP headers. */
@@ -118,7 +118,30 @@ export interface AlarmEntry extends AlarmExtras {
   readonly failures: number
 }
 
-/** A call with a key, or below a step, that has begun to call others, and has not ended. Those calls have its number. */
+/** The last checkpoint of a call, from which its next run goes on. */
+export interface Progress {
+  /** How many checkpoints the call has taken. */
+  readonly count: number
+  /** In wall-clock milliseconds. */
+  readonly at: number
+  /** The number of the calls that it makes after the checkpoint. 0 after a throw of a send or an alarm, whose retry takes a new one. */
+  readonly n: number
+  /** Replaces the ID of its seed. */
+  readonly seedId: string
+  /** The ID under which its caller waits. */
+  readonly call: CallId
+  /** In wall-clock milliseconds, if its caller has set a time-out. */
+  readonly deadline?: number | undefined
+  /** It is a send of the app. */
+  readonly dropsResult?: true | undefined
+  /** In the run of an alarm: what becomes of that alarm when the method returns. */
+  readonly ofAlarm?: TaskQueueChange | undefined
+}
+
+/**
+ * A call that has not ended, and has taken a checkpoint. Or one with a key, or below a step, that has begun to call others.
+ * Until a checkpoint, those calls have its number.
+ */
 export interface CallEntry {
   readonly id: string
   readonly n: number
@@ -136,7 +159,11 @@ export interface CallEntry {
   readonly until: number
   /** The call runs again only if its caller retries it. */
   readonly isInterrupted: boolean
+  readonly progress: Progress | undefined
 }
+
+/** The number of the calls that the next run of that call makes, which has to stay open. 0 if there is none. */
+export const openNumberOf = (call: CallEntry | undefined): number => call?.progress?.n ?? call?.n ?? 0
 
 /** The change for which the actor has voted in a transaction. Nothing else changes its state until that is resolved. */
 export interface PreparedEntry {
@@ -209,8 +236,9 @@ export type TaskQueueChange =
   | readonly ['failed', id: string, at: number, wasInterrupted?: boolean]
   /** The alarm has run, or was cancelled. */
   | readonly ['gone', id: string]
-  /** Adds a call, and replaces any other with its ID. */
+  /** Adds a call, and replaces any other with its ID, whose progress it keeps. */
   | readonly ['entered', ...entry: CallLine]
+  | readonly ['checkpoint', id: string, until: number, progress: Progress]
   | readonly ['interrupted', id: string]
   | readonly ['ended', id: string]
   /** Adds a workflow, or changes it. `drawn`: the number from which a new key was made. */
@@ -280,7 +308,7 @@ export type TaskQueueData = readonly [
   last: number,
   sends: readonly SendLine[],
   alarms: readonly AlarmLine[],
-  calls?: readonly (readonly [isInterrupted: boolean, ...CallLine])[],
+  calls?: readonly (readonly [isInterrupted: boolean, progress: Progress | undefined, ...CallLine])[],
   workflows?: readonly (readonly [WorkflowHead, readonly StepEntry[]])[],
   health?: Health | undefined,
   decisions?: readonly DecisionLine[],
@@ -338,6 +366,16 @@ const call = [
   optional(oneOf(true)),
   optional(count),
 ]
+const progress = object<Progress>({
+  count,
+  at: time,
+  n: number,
+  seedId: text(MAX_SEED_ID),
+  call: callId,
+  deadline: optional(time),
+  dropsResult: optional(oneOf(true)),
+  ofAlarm: optional((value) => taskQueueChange(value)),
+})
 const decision = [count, name, list(name), count]
 export const rowMoves = list(tuple<IndexMoves>(name, name, list(name), list(name)))
 const prepared = object<PreparedEntry>({
@@ -352,7 +390,7 @@ export const taskQueueData = tuple<TaskQueueData>(
   number,
   list(tuple(...send)),
   list(tuple(...alarm, number, alarmExtras)),
-  optional(list(tuple(flag, ...call))),
+  optional(list(tuple(flag, optional(progress), ...call))),
   optional(list(tuple(workflowHead, list(stepEntry)))),
   optional(health),
   optional(list(tuple(...decision))),
@@ -368,6 +406,7 @@ const CHANGES: { readonly [Kind in TaskQueueChange[0]]: Reader<TaskQueueChange> 
   failed: tuple(name, name, time, optional(flag)),
   gone: tuple(name, name),
   entered: tuple(name, ...call),
+  checkpoint: tuple(name, name, time, progress),
   interrupted: tuple(name, name),
   ended: tuple(name, name),
   workflow: tuple(name, workflowHead, optional(number)),
@@ -438,7 +477,7 @@ export class TaskQueue {
     for (const line of sends) taskQueue.#send(line)
     for (const [id, at, every, method, args, n, failures, extras] of alarms)
       taskQueue.#alarm({ id, at, every, method, args, n, failures, ...extras })
-    for (const [isInterrupted, ...line] of calls) taskQueue.#call(line, isInterrupted)
+    for (const [isInterrupted, progress, ...line] of calls) taskQueue.#call(line, isInterrupted, progress)
     for (const [head, steps] of workflows) {
       taskQueue.apply(['workflow', head])
       for (const step of steps) taskQueue.apply(['step', head.id, step])
@@ -458,8 +497,8 @@ export class TaskQueue {
       ({ sequence, attempt, participants, stamp }) => [sequence, attempt, participants, stamp] as const,
     )
     const calls = [...this.calls()].map(
-      ({ isInterrupted, id, n, key, method, args, until, seed, by, ofStep, version }) =>
-        [isInterrupted, id, n, key, method, args, until, seed, by, ofStep, version] as const,
+      ({ isInterrupted, progress, id, n, key, method, args, until, seed, by, ofStep, version }) =>
+        [isInterrupted, progress, id, n, key, method, args, until, seed, by, ofStep, version] as const,
     )
     return [
       this.#last,
@@ -619,7 +658,14 @@ export class TaskQueue {
         break
       case 'entered': {
         const [, ...line] = change
-        this.#call(line, false)
+        this.#call(line, false, this.call(line[0])?.progress)
+        break
+      }
+      case 'checkpoint': {
+        const [, id, until, progress] = change
+        const entry = this.call(id)
+        if (entry) this.#calls?.set(id, { ...entry, until, progress })
+        this.#raise(progress.n)
         break
       }
       case 'interrupted': {
@@ -667,6 +713,7 @@ export class TaskQueue {
   #call(
     [id, n, key, method, args, until, seed, by, ofStep, version]: CallLine,
     isInterrupted: boolean,
+    progress: Progress | undefined,
   ): void {
     this.#calls ??= new Map()
     this.#calls.delete(id) // the newest comes last
@@ -682,6 +729,7 @@ export class TaskQueue {
       ofStep,
       version,
       isInterrupted,
+      progress,
     })
     this.#raise(n)
   }

@@ -375,7 +375,7 @@ export class Runtime {
     const { maxBytes } = limits
     const { startThread = startWorkers(clock) } = init
     const ofWorkers = { clock, pause, maxBytes, startThread, calls: this.#callsOfWorkers() }
-    const local = { limits: { maxBytes, makeRef: this.#makeRef } }
+    const local = { limits: { maxBytes, makeRef: this.#makeRef, clock } }
     this.#openExecutor = async (wanted) => {
       const { isolation } = wanted.info
       if (init.harness) return init.harness.executor({ ...wanted, ...local })

@@ -124,7 +124,7 @@ export interface CreateOptions {
 export interface RestartOptions {
   /**
    * Kills the actor instead of waiting for its running calls. `onDeactivate` does not run, and a method that had not
-   * returned has changed nothing. Callers retry. It counts as a failed start (`maxRestarts`). Default false.
+   * returned has changed nothing since its last checkpoint. Callers retry. It counts as a failed start (`maxRestarts`). Default false.
    */
   readonly force?: boolean
 }

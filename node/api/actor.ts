@@ -79,12 +79,26 @@ export abstract class Actor<State extends object = {}, Present = unknown> {
   protected onDeactivate?(reason: DeactivateReason): void | Promise<void>
 
   /**
-   * Resolves when all calls before this one are durable. The running call's own change is written when its method
-   * returns, before it is answered. For methods of types with a relaxed `checkpoint`.
+   * Makes the progress of the running method durable: its changes of `state`, its sends and its alarms so far, and all calls
+   * before it. It first waits for the answers to the method's calls to other actors, except reads.
+   *
+   * After a crash or a move, the method runs again **from its first line**, with the state of its last checkpoint, and its
+   * caller gets one answer. So the state has to say what is done. A throw goes back to the last checkpoint.
+   *
+   * ```ts
+   * while (this.state.step < steps) {
+   *   train(this.state.weights, this.state.step++)
+   *   await this.checkpoint()
+   * }
+   * ```
+   *
+   * Rejects after it has saved, with `CallCancelledError` if the call was cancelled or its time is over, and with
+   * `ActorDiedError` if the actor is to be restarted, restored or deleted. Rejects with `StateError` in a transaction, a
+   * workflow or a hook. In a read-only method, it only waits until the earlier calls are durable.
    */
   protected checkpoint(): Promise<void> {
     const call = callOfActor(this)
-    if (call !== undefined) return call.pass()
+    if (call !== undefined) return call.checkpoint()
     return Promise.reject(
       new StateError(
         `checkpoint of ${this.context.key} was called outside of its methods (in a timer, a callback or after the method returned). Await it inside the method`,

@@ -10,7 +10,7 @@ export interface HistoryOptions {
 
 /**
  * The cause of a record: a call, the error of a call with a key or a session, a nested call without effect
- * that was followed by one with an effect (`tried`), an alarm, a workflow, a hook, a step in the commit of a transaction,
+ * that was followed by one with an effect (`tried`), a method's checkpoint, an alarm, a workflow, a hook, a step in the commit of a transaction,
  * the actor's task queue, `createActor`, `restartActor`, `deleteActor`, `restoreActors` or `importActor`. A
  * snapshot or hand-over is written for the log, for a new class or for the next host.
  */
@@ -18,6 +18,7 @@ export type HistoryKind =
   | 'call'
   | 'threw'
   | 'tried'
+  | 'checkpoint'
   | 'alarm'
   | 'workflow'
   | 'hook'

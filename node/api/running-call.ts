@@ -55,8 +55,8 @@ export interface RunningCall extends Attribution {
   readonly open: boolean
   /** The object whose method it runs. */
   readonly owner: object
-  /** Resolves when everything that the call depends on is durable. */
-  pass(): Promise<void>
+  /** See `Actor.checkpoint`. */
+  checkpoint(): Promise<void>
   /** For a method that may change its actor; throws StateError in others. `what`: the intended action, for the error. */
   changing(what: string): AlarmsView
   /** Throws StateError if this call cannot see the task queue. */

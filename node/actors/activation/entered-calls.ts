@@ -1,4 +1,4 @@
-// The calls that an actor finishes by itself: writes with a key, and writes below a step.
+// The calls that an actor finishes by itself: writes with a key, writes below a step, and those with a checkpoint (progress.ts).
 //
 // `transfer` has credited the shop when its host crashes, and its caller may never ask again. So before its first call to
 // another actor it "enters" the task queue, and the next host runs it from there. call/repeat-rules.ts says what each
@@ -11,11 +11,11 @@
 // - [step-calls-finish] The table of calls gets the answer of a nested call that has entered, also after a run from the
 //   task queue. Later sends and calls from steps of the same caller wait for it, because they may be meant to undo it.
 
-import type { SettledCall } from '../../../checkpoint/records/call-table.ts'
+import type { CallId, SettledCall } from '../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { type CallKey, placeOf, type SettledKey } from '../../../checkpoint/records/key-table.ts'
 import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
-import type { CallEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { CallEntry, Progress, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { actorCaller, actorOfCaller, type CallerId } from '../../../mesh/ids.ts'
 import { hashOf, nameOfCall, seedOf } from '../call/keys.ts'
 import { NestedCalls } from '../call/nested-calls.ts'
@@ -26,7 +26,7 @@ import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
 import { causeOf } from '../task-queue/failed-work.ts'
 import { FINISH_MS, Finisher, type Receive } from '../task-queue/finisher.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
-import { errorIdOf, isFromTaskQueue } from './callers.ts'
+import { errorIdOf, isFromTaskQueue, isSend } from './callers.ts'
 import { mayGrow } from './full-disk.ts'
 import type { Job } from './jobs.ts'
 import { errorKeyOf, expiryOf } from './keyed-calls.ts'
@@ -49,7 +49,20 @@ interface Delegate {
   commit(changes: readonly TaskQueueChange[]): void
 }
 
-const entryIdOf = ({ id, key }: CallFrame): string => (key ? `${placeOf(key)} ${key.digest}` : nameOfCall(id))
+/** What a record needs so that the task queue has a call. `changes` is empty if the call is there, and is not interrupted. */
+interface Entering {
+  readonly id: string
+  readonly until: number
+  readonly by: CallId | undefined
+  readonly changes: readonly TaskQueueChange[]
+}
+
+/** The retry of an alarm or of a dead letter has another call ID, but the same seed. */
+function entryIdOf(frame: CallFrame): string {
+  const { id, key, ofStep } = frame
+  if (key) return `${placeOf(key)} ${key.digest}`
+  return ofStep ? nameOfCall(id) : seedOf(frame).id
+}
 
 export class EnteredCalls {
   readonly finisher: Finisher
@@ -86,11 +99,10 @@ export class EnteredCalls {
 
   /** Call this before the method can take task numbers, which must not be below the low-water mark of its calls. */
   scopeOf(job: Job, goesOn: () => boolean, isGivenUp: () => boolean): Partial<CallScopeInit> {
-    const { log, info, services } = this.#init
+    const { log, services } = this.#init
     const { frame } = job
-    const { method, args, key } = frame
+    const { key } = frame
     const entry = this.entryOf(frame)
-    const by = frame.id.path === '' || isFromTaskQueue(frame.id) ? entry?.by : frame.id
     const ofStep = entry?.ofStep ?? frame.ofStep
     const { n, lowWaterMark } = this.#taskQueue.numberOf(entry) // [enqueue-before-calling-out]
     const deadline = key ? Math.max(job.deadline, services.clock.now() + FINISH_MS) : job.deadline
@@ -106,12 +118,7 @@ export class EnteredCalls {
       if (job.fullDisk !== undefined) job.fullDisk.permit = 'finish'
       job.isEntered = true // [enqueued-call-finishes]
       job.deadline = Math.max(job.deadline, deadline)
-      const id = entry?.id ?? entryIdOf(frame)
-      const until = this.#until(key)
-      const changes = [
-        ['entered', id, n, key, method, args, until, seed(), by, ofStep, info.workVersion] as const,
-        ...takeover,
-      ]
+      const changes = [this.#entry(frame, n, seed()), ...takeover]
       await this.#taskQueue.record(changes, () => log.commitTaskQueue(changes)) // the commit also proves ownership
     }
     return {
@@ -130,6 +137,39 @@ export class EnteredCalls {
     }
   }
 
+  /** For the record of a checkpoint. */
+  enter(frame: CallFrame, seed: Seed): Entering {
+    const entry = this.entryOf(frame)
+    const change = this.#entry(frame, this.#taskQueue.numberOf(entry).n, seed)
+    const [, id, , , , , until, , by] = change
+    return {
+      id,
+      until,
+      by,
+      changes: entry?.isInterrupted === false ? [] : [change, ...this.#takeover(entry)],
+    }
+  }
+
+  #entry(frame: CallFrame, n: number, seed: Seed): TaskQueueChange & { 0: 'entered' } {
+    const { method, args, key } = frame
+    const entry = this.entryOf(frame)
+    const by = frame.id.path === '' || isFromTaskQueue(frame.id) ? entry?.by : frame.id
+    const [id, ofStep] = [entry?.id ?? entryIdOf(frame), entry?.ofStep ?? frame.ofStep]
+    return [
+      'entered',
+      id,
+      n,
+      key,
+      method,
+      args,
+      this.#until(key),
+      seed,
+      by,
+      ofStep,
+      this.#init.info.workVersion,
+    ]
+  }
+
   /** [keyed-write-once], [step-calls-finish] */
   returned({ frame }: Job, result: Uint8Array): Ending {
     const { key, lowWaterMarks } = frame
@@ -138,16 +178,18 @@ export class EnteredCalls {
     return {
       line: key
         ? { ...key, until: this.#until(key), result, isError: false }
-        : lineOfStepCall(log, services, entry?.by ?? frame.id, result),
+        : frame.ofStep && lineOfStepCall(log, services, entry?.by ?? frame.id, result),
       call: isFromTaskQueue(frame.id) && entry?.by ? { ...entry.by, lowWaterMarks, result } : undefined,
       changes: this.#end(entry),
     }
   }
 
   /** Carries out the rule for a run that has not returned. `hearer` waits for its error. Undefined if it needs no record. */
-  threw({ frame }: Job, { record, retry }: Rule, error: ErrorFrame, hearer = frame): Ending | undefined {
+  threw({ frame }: Job, rule: Rule, error: ErrorFrame, hearer = frame): Ending | undefined {
+    const { record, retry } = rule
     const { key, lowWaterMarks } = frame
     const entry = this.entryOf(frame)
+    if (entry?.progress && !key && !frame.ofStep) return this.#interrupt(entry, entry.progress, frame, rule)
     const lineFor = (its: CallKey): Ending => ({
       line: { ...its, until: this.#until(its), result: encode(error), isError: true },
       changes: this.#end(entry),
@@ -164,6 +206,17 @@ export class EnteredCalls {
       ? lineFor(key)
       : { call: { ...errorIdOf(entry.by ?? frame.id), lowWaterMarks, result }, changes: this.#end(entry) }
     return { ...ending, changes: [...ending.changes, ...letter] }
+  }
+
+  /** The entry stays, because a retry has to know that the calls before the checkpoint were made. */
+  #interrupt(entry: CallEntry, progress: Progress, frame: CallFrame, rule: Rule): Ending | undefined {
+    if (rule.retry === 'wait') return void this.finisher.postpone(entry)
+    // A dead letter may wait for days, and an open number would keep all targets of this actor from forgetting.
+    const makesNewCalls = rule.answer === 'error' && (isSend(frame.id) || frame.dropsResult)
+    const n = makesNewCalls ? 0 : progress.n
+    const released: TaskQueueChange[] =
+      n === progress.n ? [] : [['checkpoint', entry.id, this.#until(undefined), { ...progress, n }]]
+    return { changes: [['interrupted', entry.id], ...released] }
   }
 
   #giveUp(entry: CallEntry, error: ErrorFrame): void {

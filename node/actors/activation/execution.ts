@@ -23,7 +23,12 @@
 import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import type { PreparedEntry, TaskQueue, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type {
+  CallEntry,
+  PreparedEntry,
+  TaskQueue,
+  TaskQueueChange,
+} from '../../../checkpoint/records/task-queue.ts'
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { type MethodRan, methodRan } from '../../api/channels.ts'
 import { BadInputError, CallTimeoutError } from '../../api/errors.ts'
@@ -57,16 +62,17 @@ import { CREATE, isForRuntime, RESOLVE_WORKFLOW, RESTORE, TERMINATE } from '../t
 import { argumentsFor, needsConversion } from '../type/stored-work.ts'
 import { type AnsweredCalls, payloadOf, rememberedBytes } from './answered-calls.ts'
 import { isFromTaskQueue, isSend, kindOf } from './callers.ts'
-import type { Ending, EnteredCalls } from './entered-calls.ts'
+import type { Ending } from './entered-calls.ts'
 import { diskFullAnswer, growthBy, mayGrow, permitFor, RECORD_BYTES, shrinks } from './full-disk.ts'
 import { convertFor, heldAnswer } from './held-work.ts'
-import { type Hook, type HookChange, type HookControl, type HookParts, runHook } from './hooks.ts'
+import { type Hook, type HookChange, type HookControl, runHook } from './hooks.ts'
 import { checkChange } from './index-checks.ts'
 import { isComputation, type Job } from './jobs.ts'
 import { keepEntries } from './kept-entries.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once } from './output-gate.ts'
 import { blamedFor, isJob } from './poison-checks.ts'
+import { type ProgressParts, resume, saveProgress } from './progress.ts'
 import { earlierTries } from './reruns.ts'
 import { lineOfRestore } from './step-keys.ts'
 import { encodeWithin, endOf, endTrial, replacementIn, replacing, withAlarms } from './system-calls.ts'
@@ -116,11 +122,10 @@ function withoutResult(ran: Outcome | Promise<Outcome>): Outcome | Promise<Outco
 
 const failureOf = (outcome: Outcome): Failure | undefined => ('error' in outcome ? outcome.error : undefined)
 
-export interface ExecutionInit extends HookParts {
+export interface ExecutionInit extends ProgressParts {
   /** True once this object is given up. Methods that still run have no effect. */
   readonly isOver: () => boolean
   readonly answeredCalls: AnsweredCalls
-  readonly entered: () => EnteredCalls
   /** Runs a call that belongs to a transaction, or is one. */
   readonly transact: (job: Job) => Later
   /** Does the work in a turn of its own, unless the object stops first. */
@@ -307,7 +312,7 @@ export class Execution {
   #begin(job: Job): Later {
     const { info, log, jobs, transact } = this.#init
     // The repeat of a half-done call may come from the release that has begun it.
-    const begun = job.frame.key && log.taskQueue.callCount > 0 && this.#init.entered().entryOf(job.frame)
+    const begun = this.#entryOf(job)
     if (begun && !begun.isInterrupted) job.frame = { ...job.frame, args: begun.args, version: begun.version }
     if (needsConversion(info, job.frame.version) && !this.#convert(job)) return undefined
     const { frame, alarm } = job
@@ -361,7 +366,8 @@ export class Execution {
       if (services.clock.now() >= job.deadline) job.cancellation.cancel() // [cancel-when-nobody-waits]
       return !isOver() && !job.cancellation.isCancelled
     }
-    const isPatient = !hasCaller(job) || isSend(job.frame.id) || job.isEntered === true
+    const isPatient =
+      !hasCaller(job) || isSend(job.frame.id) || job.isEntered === true || job.checkpoints !== undefined
     const since = services.clock.now()
     try {
       return checkChange(this.#init, {
@@ -430,7 +436,7 @@ export class Execution {
       return transact(job)
     }
     const base = log.sequence
-    const draft = taskQueue.draft(job.alarm)
+    const draft = taskQueue.draft(job.alarm, undefined, this.#entryOf(job)?.progress)
     const outcome = this.#execute('write', job, versionOf(log), () => gate.confirmed(base), draft)
     return after(outcome, (done) => this.#hasWritten(job, base, done, draft.changes))
   }
@@ -467,7 +473,30 @@ export class Execution {
   }
 
   #hasEntered(job: Job): boolean {
-    return isFinished(this.#kindOf(job)) && this.#init.entered().entryOf(job.frame) !== undefined
+    return this.#entryOf(job) !== undefined
+  }
+
+  #entryOf({ frame }: Job): CallEntry | undefined {
+    return this.#init.log.taskQueue.callCount === 0 ? undefined : this.#init.entered().entryOf(frame)
+  }
+
+  async #recordCheckpoint(
+    job: Job,
+    goesOn: () => boolean,
+    patches: Uint8Array | undefined,
+    added: readonly TaskQueueChange[],
+  ): Promise<void> {
+    const { log, taskQueue, entry } = this.#init
+    await this.#check(job, patches, added)
+    try {
+      if (!goesOn()) throw dropped(entry.key, job.frame.method, GRACE_MS)
+      this.recordEarlierTries(job)
+      if (log.absence === 'provisional') this.#comeIntoBeing()
+      this.recordOwn(patches, [...taskQueue.settled(), ...added], `#checkpoint ${job.frame.method}`)
+    } finally {
+      job.endClaim?.(log)
+      delete job.endClaim
+    }
   }
 
   #mayBeginOnFullDisk(job: Job): boolean {
@@ -580,6 +609,7 @@ export class Execution {
     if (calls === undefined)
       Object.assign(scope, joined?.scope ?? this.#init.entered().scopeOf(job, goesOn, isOver))
     job.calls = scope.calls
+    if (taskQueue && !joined) this.#allowCheckpoints(job, scope, taskQueue, goesOn)
     taskQueue?.runsFor(scope.seed)
     const since = services.clock.now()
     job.runsSince = since
@@ -603,12 +633,27 @@ export class Execution {
     return outcome
   }
 
+  #allowCheckpoints(job: Job, scope: CallScopeInit, draft: TaskQueueDraft, goesOn: () => boolean): void {
+    const { gate } = scope
+    const calls = job.calls!
+    const entry = this.#entryOf(job)
+    if (entry?.progress) resume(this.#init, job, entry, entry.progress)
+    const save: CallScopeInit['save'] = (patches) =>
+      saveProgress(
+        this.#init,
+        { job, draft, goesOn, record: (...change) => this.#recordCheckpoint(job, goesOn, ...change) },
+        patches,
+      )
+    Object.assign(scope, { save, seed: () => calls.seed, gate: () => job.checkpointed ?? gate() })
+  }
+
   /** A method that ignores its abort signal counts as having thrown. It may keep running, but its draft is discarded. */
   async #unlessDropped(job: Job, returned: Promise<Outcome>): Promise<Outcome> {
     const { jobs, entry, services } = this.#init
     const outcome = await jobs.whileWanted(job, returned)
     mark(entry.key, job.frame.method, true)
     if (job.calls?.ambiguity !== undefined) return { error: job.calls.ambiguity }
+    if (job.checkpointError !== undefined) return { error: toFrame(job.checkpointError) }
     job.hasReturned = outcome !== undefined && 'result' in outcome
     if (outcome !== undefined) return outcome
     const error = dropped(entry.key, job.frame.method, GRACE_MS)
@@ -702,14 +747,15 @@ export class Execution {
     const call = hasCaller(job)
       ? { caller: id.caller, n: id.n, path: id.path, lowWaterMarks, result: kept, retryOf }
       : undefined
-    const ending = isFinished(this.#kindOf(job)) ? this.#init.entered().returned(job, result) : undefined
+    const ending = this.#mayBeEntered(job) ? this.#init.entered().returned(job, result) : undefined
     const line = job.frame.method === RESTORE ? lineOfRestore(log, this.#init.services) : ending?.line
     const changes = [...taskQueue.settled(), ...added]
     if (ending !== undefined) changes.push(...ending.changes)
     this.recordEarlierTries(job)
     log.keys?.forget(this.#init.services.taskQueue.clock.wall())
     if (log.absence === 'provisional') this.#comeIntoBeing()
-    const isKnown = left || added.length > 0 || !hasCaller(job) || job.endClaim !== undefined
+    const isKnown =
+      left || job.checkpoints || added.length > 0 || !hasCaller(job) || job.endClaim !== undefined
     // Only a call of which no other actor knows may be lost [relaxed-only-to-caller].
     const relaxed = isKnown ? undefined : gate.relaxed(job.frame)
     const deferred = relaxed !== undefined
@@ -752,6 +798,10 @@ export class Execution {
     this.#init.stateChanged()
   }
 
+  #mayBeEntered(job: Job): boolean {
+    return isFinished(this.#kindOf(job)) || this.#hasEntered(job)
+  }
+
   #kindOf({ frame, alarm }: Job): CallKind {
     return kindOf(
       frame,
@@ -775,7 +825,7 @@ export class Execution {
       return ['overran', error]
     if (services.clock.now() < job.deadline && !job.cancellation.isCancelled)
       return [outcome === 'threw' && jobs.awaited(job) === undefined ? 'unheard' : outcome, error]
-    if (isFromTaskQueue(id)) return ['overran', error]
+    if (isFromTaskQueue(id) || (job.checkpoints && isFinished(this.#kindOf(job)))) return ['overran', error]
     const message = `${actor}.${method} did not end in time. Give the call a larger timeoutMs`
     return [
       'aborted',
@@ -790,7 +840,9 @@ export class Execution {
     const [kind, [outcome, error]] = [this.#kindOf(job), this.#outcomeOf(job, thrown)]
     const rule = ruleFor(kind, outcome)
     const ending =
-      job.calls && isFinished(kind) ? entered().threw(job, rule, error, jobs.awaited(job)?.frame) : undefined
+      job.calls && this.#mayBeEntered(job)
+        ? entered().threw(job, rule, error, jobs.awaited(job)?.frame)
+        : undefined
     const record = ending === undefined ? base : this.#recordError(job, ending)
     const opening = (): Gate => (ending === undefined ? gate : output.written(record))
     const answer = {

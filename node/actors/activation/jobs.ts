@@ -71,8 +71,6 @@ export interface Job {
   isRecorded: boolean
   /** Its method runs in a thread of its own. */
   isInThread?: boolean
-  /** When its method has made its last checkpoint, on the monotonic clock. */
-  checkpointedAt?: number
   /** Its method has ended with a result. */
   hasReturned?: boolean
   /** Set while the call is registered for a poison check (poison-checks.ts). */
@@ -87,6 +85,18 @@ export interface Job {
   calls?: NestedCalls | undefined
   /** It is in the task queue, so its callers cannot cancel it any more [enqueued-call-finishes]. */
   isEntered?: true
+  /** How many checkpoints its call has taken, also in earlier runs (progress.ts). */
+  checkpoints?: number
+  /** The time of the last one, on the monotonic clock. */
+  checkpointedAt?: number
+  /** Resolves when the last one of this run is durable. */
+  checkpointed?: Promise<void>
+  /** Why that was refused. The run ends with this error, even if its method catches it. */
+  checkpointError?: unknown
+  /** It has stopped at a checkpoint, and nothing of it is lost if its actor leaves [call-moves-at-checkpoint]. */
+  isParked?: boolean
+  /** Set if the actor itself resumes it from a checkpoint. It gets the answer, but is no caller. */
+  resumedBy?: Reply
   /** Set if it stands for the lock of a transaction. */
   lock?: Lock
   /** It is a transaction between two attempts. */
@@ -96,7 +106,8 @@ export interface Job {
 }
 
 /** Sends the answer to every waiting attempt. */
-export function tell({ replies }: Job, answer: Answer): void {
+export function tell({ replies, resumedBy }: Job, answer: Answer): void {
+  resumedBy?.(answer)
   for (const reply of replies.values()) reply(answer)
 }
 
@@ -268,10 +279,10 @@ export class Jobs {
     return isHeld
   }
 
-  /** Makes the job for a new call. Undefined if there was no room; then the call has been answered. */
-  add(frame: CallFrame, reply: Reply, alarm?: AlarmEntry): Job | undefined {
+  /** Makes the job for a new call. Undefined if there was no room; then the call has been answered. `isOwn`: the actor itself begins it. */
+  add(frame: CallFrame, reply: Reply, alarm?: AlarmEntry, isOwn = alarm !== undefined): Job | undefined {
     // An admin call gets in although the calls of a broken actor have filled the mailbox.
-    const isExempt = alarm !== undefined || isFromTaskQueue(frame.id) || frame.system === true
+    const isExempt = isOwn || isFromTaskQueue(frame.id) || frame.system === true
     const refused = isExempt ? undefined : this.#admit(frame)
     if (refused !== undefined) {
       reply(this.#truthful(refused))
@@ -462,17 +473,21 @@ export class Jobs {
 
   cancel({ id, token }: CancelFrame): void {
     const job = this.find(id)
-    if (job?.replies.delete(token) !== true || job.replies.size > 0) return // [cancel-when-nobody-waits]: another attempt may still wait for it
-    if (job.isQueued) this.drop(job)
+    // The earlier attempts of a long call may be those of hosts that were lost, and no time limit ends them.
+    if (job?.checkpoints && [...job.replies.keys()].at(-1) === token) job.replies.clear()
+    else if (job?.replies.delete(token) !== true || job.replies.size > 0) return // [cancel-when-nobody-waits]: another attempt may still wait for it
+    if (job.isQueued && !job.resumedBy) this.drop(job)
     for (const each of [job, ...this.#twinsOf(job)]) if (!this.#isWanted(each)) each.cancellation.cancel()
   }
 
   /**
    * A call that has called others has to be finished, and so has one for which a repeat waits [repeats-share-answer],
-   * [enqueued-call-finishes].
+   * [enqueued-call-finishes]. A call with checkpoints stops at its next one.
    */
   #isWanted(job: Job): boolean {
-    return job.replies.size > 0 || job.isEntered === true || this.repeatsOf(job).length > 0
+    return (
+      job.replies.size > 0 || (job.isEntered === true && !job.checkpoints) || this.repeatsOf(job).length > 0
+    )
   }
 
   /** Does nothing if the call has begun, or is not here. */
@@ -545,7 +560,7 @@ export class Jobs {
     for (const job of this.takeAll()) if (stays?.(job)) this.queue(job)
     for (const job of this.#calls()) {
       if (job.isQueued) continue
-      const isRunning = job.runsSince !== undefined
+      const isRunning = job.runsSince !== undefined && !job.isParked
       job.endPoisonCheck?.(isRunning && isLost)
       this.answer(job, isRunning ? begun : answer)
     }

@@ -69,6 +69,8 @@ import { runWatched, type WatchedParts } from './watched-run.ts'
 /** Sends and alarms have no time limit. A restore waits this long for a method, and then interrupts it. */
 const HANGING_MS = 10_000
 
+const INTERRUPTED: Answer = { kind: 'lost', why: 'the actor is moving' }
+
 /** An object goes through these in order, and may skip some. */
 const STAGES = [
   /** `onActivate` runs. */
@@ -125,6 +127,8 @@ export class LiveActor {
       taskQueue: this.taskQueue,
       answeredCalls: this.#answeredCalls,
       entered: () => this.#entered,
+      isMoving: () => this.#stage === 'draining' || this.#shardDrain !== undefined,
+      parked: () => this.#leaveParked(),
       transact: (job) => this.#transactions.run(job),
       inTurn: (work) => this.#inTurn(work),
       gate: this.#gate,
@@ -136,7 +140,8 @@ export class LiveActor {
 
   get #entered(): EnteredCalls {
     this.#knownEntered ??= new EnteredCalls(this.#init, this.taskQueue, {
-      receive: (frame, reply) => this.receive(frame, reply),
+      receive: (frame, reply, isFromCheckpoint) =>
+        isFromCheckpoint ? this.#resume(frame, reply) : this.receive(frame, reply),
       inTurn: (work) => this.#inTurn(work),
       commit: (changes) => this.#execution.recordOwn(undefined, changes, '#dead letter'),
     })
@@ -267,18 +272,41 @@ export class LiveActor {
     this.#advance('serving')
     jobs.touch()
     const waiting = jobs.takeAll()
-    if (this.log.taskQueue.callCount > 0)
-      // Unfinished calls have called other actors, so they run first, on the same state [enqueued-call-finishes].
-      this.#entered.finisher.resume()
-    for (const job of waiting) {
-      const reply: Reply = (answer) => jobs.answer(job, answer)
-      // The call was queued before deduplication was possible [recheck-queued-calls]. An earlier call in this loop may have
-      // ended this object.
-      if (!this.#isServing || isEnding(this.log)) jobs.queue(job)
-      else if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job)
-    }
+    const retries = [...this.log.taskQueue.calls()].flatMap(
+      ({ progress }) => (progress && jobs.find(progress.call)) ?? [],
+    )
+    for (const job of retries) this.#recheck(job)
+    // Unfinished calls have called other actors, so they run first, on the same state [enqueued-call-finishes].
+    if (this.log.taskQueue.callCount > 0) this.#entered.finisher.resume()
+    for (const job of waiting) if (!retries.includes(job)) this.#recheck(job)
     this.taskQueue.start()
     if (!this.log.taskQueue.hasOnlyAlarms) jobs.owner.used?.() // Runs and deliveries have a weight.
+  }
+
+  /** The call was queued before deduplication was possible [recheck-queued-calls]. An earlier one may have ended this object. */
+  #recheck(job: Job): void {
+    const jobs = this.#jobs
+    const reply: Reply = (answer) => jobs.answer(job, answer)
+    if (!this.#isServing || isEnding(this.log)) jobs.queue(job)
+    else if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job)
+  }
+
+  /** Runs a call from its last checkpoint, whatever has become of its caller [checkpointed-call-outlives-caller]. */
+  #resume(frame: CallFrame, resumedBy: Reply): void {
+    const retry = this.#jobs.find(frame.id)
+    if (retry !== undefined) return void Object.assign(retry, { resumedBy })
+    const refused = this.#refusalOf(frame)
+    if (refused !== undefined) return resumedBy(refused)
+    const isOwn = ownSenderOf(frame) === this.#init.entry.incarnation
+    const alarm = isOwn ? this.log.taskQueue.alarmList.find(({ n }) => n === frame.id.n) : undefined
+    const job = this.#jobs.add(frame, resumedBy, alarm, true)
+    job?.replies.clear()
+    this.#accept(job && Object.assign(job, { resumedBy }))
+  }
+
+  /** [call-moves-at-checkpoint]. In a hashed shard, the call keeps its turn until all actors leave. */
+  #leaveParked(): void {
+    if (this.#stage === 'draining' && this.#jobs.turn?.isParked) this.giveUp(MOVING, INTERRUPTED)
   }
 
   /** For a call that neither waits nor runs here yet. */
@@ -337,6 +365,7 @@ export class LiveActor {
     if (this.#isOver) return
     this.#advance('draining')
     this.executor.notify(true)
+    this.#leaveParked()
     await this.#until(() => this.#execution.writing === 0)
     this.#advance('stopped')
     const over = this.#until(() => this.#execution.running === 0)
@@ -431,7 +460,8 @@ export class LiveActor {
     }
     return new Promise((reply) => {
       if (!this.#mayBegin(frame, alarm)) reply(MOVING)
-      else this.#accept(this.#jobs.add(frame, reply, alarm))
+      // The actor may have resumed it from a checkpoint.
+      else if (!this.#jobs.attach(frame, reply)) this.#accept(this.#jobs.add(frame, reply, alarm))
     })
   }
 
@@ -544,7 +574,7 @@ export class LiveActor {
     if (job === undefined) return undefined
     // Skip calls whose callers have given up, so that a backlog clears quickly.
     // Alarms are not in the table of calls, although the actor may be its own caller there.
-    const isExpired = job.alarm === undefined && this.#answeredCalls.isExpired(job.frame.id)
+    const isExpired = job.alarm === undefined && !job.resumedBy && this.#answeredCalls.isExpired(job.frame.id)
     if (isExpired || this.#init.services.clock.now() > job.deadline) {
       this.#jobs.answer(job, TOO_LATE)
       return undefined

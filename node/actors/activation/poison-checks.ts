@@ -211,6 +211,12 @@ export class PoisonChecks {
     await Promise.allSettled(this.#ending)
   }
 
+  /** Resolves when the work that has ended is deregistered, or the registry has not answered in time. */
+  async deregistered(): Promise<void> {
+    this.#endLingering()
+    await within(this.#init.clock, Promise.allSettled(this.#ending), PATIENCE_MS, undefined)
+  }
+
   stop(): void {
     this.#stopped = true
     this.#batches.stop()

@@ -206,14 +206,17 @@ export class Client {
       const call = span === undefined ? prepared : { ...prepared, trace: span.headers }
       const nested = this.#nested
       nested.bytes += weight
+      const answered = scope?.beginCall(target.info, method)
       return new Promise((resolve, reject) => {
         const done = (result: Result): void => {
           nested.bytes -= weight
+          answered?.()
           span?.end(undefined)
           resolve(result)
         }
         const failed = (error: unknown): void => {
           nested.bytes -= weight
+          answered?.()
           span?.end(typeOfError(error))
           reject(about(target.key, error))
         }
@@ -463,8 +466,10 @@ export class Client {
     const { ofStep, restored } = calls?.init ?? {}
     // Hooks have no ID from which their calls could derive theirs, and an app has given up that of a call that it has aborted.
     const named = calls?.hasCleanedUp && !ofStep ? undefined : calls?.begin(init)
+    const afterCheckpoint = calls?.lowWaterMark
     const lowWaterMarks = { own: 0, all: scope.lowWaterMarks.all }
     await unlessAborted(signal, scope.pass(), () => cancelled(target, method, signal, executedBefore(scope)))
+    if (afterCheckpoint !== undefined) lowWaterMarks.all = afterCheckpoint()
     if (named === undefined) return this.#start(scope, init, done, failed)
     const { id, seed, key } = named
     this.#start(

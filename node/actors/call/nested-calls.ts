@@ -47,6 +47,13 @@ export interface NestedCallsInit {
   readonly isLast?: (() => boolean) | undefined
 }
 
+/** What the calls after a checkpoint have in place of the first root, the first seed, and the mark of their scope. */
+interface AfterCheckpoint {
+  readonly root: CallId
+  readonly seed: Seed
+  readonly lowWaterMark: () => number
+}
+
 export interface NestedCall {
   readonly target: Target
   readonly method: string
@@ -63,11 +70,12 @@ export class NestedCalls {
   ambiguity: ErrorFrame | undefined
   hasCleanedUp = false
   /** Made on demand, because most runs call nobody. */
-  #made: { readonly counts: Occurrences; readonly methods: Map<ActorKey, Set<string>> } | undefined
+  #made: { counts: Occurrences; readonly methods: Map<ActorKey, Set<string>> } | undefined
   /** Defined if the mesh has failed a call, and no write has begun since. */
   #last: 'refused' | 'unanswered' | 'outage' | undefined
   /** A write that may or may not have taken effect. */
   #unknown: string | undefined
+  #afterCheckpoint: AfterCheckpoint | undefined
 
   constructor(init: NestedCallsInit) {
     this.init = init
@@ -75,6 +83,22 @@ export class NestedCalls {
 
   get hasCalled(): boolean {
     return this.#made !== undefined
+  }
+
+  get seed(): Seed {
+    return this.#afterCheckpoint?.seed ?? this.init.seed()
+  }
+
+  /** Undefined while the calls have the mark of their scope. */
+  get lowWaterMark(): (() => number) | undefined {
+    return this.#afterCheckpoint?.lowWaterMark
+  }
+
+  /** [checkpoint-renumbers-calls]. How the earlier calls have ended no longer matters for a retry. */
+  continueWith(next: AfterCheckpoint): void {
+    this.#afterCheckpoint = next
+    if (this.#made !== undefined) this.#made.counts = new Occurrences()
+    this.#last = this.#unknown = undefined
   }
 
   /** [last-run-cleans-up] */
@@ -87,7 +111,8 @@ export class NestedCalls {
   /** Names the next call. */
   begin(call: NestedCall): { readonly id: CallId; readonly seed: Seed; readonly key: CallKey | undefined } {
     const { target, method, key } = call
-    const { root, ofRead } = this.init
+    const { ofRead } = this.init
+    const root = this.#afterCheckpoint?.root ?? this.init.root
     const mayWrite = target.info?.readOnly.has(method) !== true // A read takes nothing, and undoes nothing.
     if (mayWrite) this.#last = undefined
     this.#made ??= { counts: new Occurrences(), methods: new Map() }
@@ -98,7 +123,7 @@ export class NestedCalls {
     const what = key ? to : `${to} ${partOf(call.args)}` // [rerun-finds-first-call]
     const which = `${counts.next(`equal ${what}`)} ${what}`
     const identity = partOf(`${identityOf(root.path)} ${which}`)
-    const { id: own, at, throws = 0 } = this.init.seed()
+    const { id: own, at, throws = 0 } = this.seed
     const above = readPath(root.path)
     // Unlike the root's number, its seed outlasts a restore [step-calls-outlast-restore].
     const parent = above ? siblingPlace(above) : `${own} ${root.path}`

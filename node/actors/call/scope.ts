@@ -9,6 +9,7 @@
 
 import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
+import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import { MeshUnavailableError, StateError } from '../../api/errors.ts'
@@ -75,6 +76,10 @@ export interface CallState {
   encodeResult(result: unknown): Uint8Array
   /** Returns the change as encoded patches, or undefined if there is none. Throws for values that cannot be stored. */
   finish(): Uint8Array | undefined
+  /** The same for a checkpoint, after which the method goes on. */
+  changeSoFar?(): Uint8Array | undefined
+  /** A checkpoint has led to that state, so the next change is the one since then. */
+  saved?(copy: StateCopy): void
   discard(): void
 }
 
@@ -164,6 +169,8 @@ export interface CallScopeInit {
   readonly cancellation: Cancellation
   /** Resolves when others may see the state that the call has seen [output-gate]. */
   readonly gate: () => Promise<void>
+  /** Stores a checkpoint with that change of the state. Only for a method that may write, outside of a transaction. */
+  readonly save?: ((patches: Uint8Array | undefined) => Promise<void>) | undefined
   /** False once this run is discarded. The call may still run, but can make no further calls. */
   readonly goesOn?: () => boolean
   /** True once another run may make this one's calls again, with the same IDs [abandoned-run-stops-calling]. */
@@ -215,6 +222,11 @@ export class CallScope implements RunningCall {
   readonly origin: Origin | undefined
   readonly #span: RunSpan | undefined
   #passed: Promise<void> | undefined
+  readonly #save: CallScopeInit['save']
+  /** The executor, unless the method only reads. */
+  checkpointer: { checkpoint(scope: CallScope): Promise<void> } | undefined
+  /** The calls to other actors that may write, and have no answer yet. Undefined until the method makes one. */
+  #writes: { open: number; answered?: () => void } | undefined
 
   constructor(init: CallScopeInit, owner: object, draft?: CallState, strayed?: Strayed, origin?: Origin) {
     this.owner = owner
@@ -235,6 +247,7 @@ export class CallScope implements RunningCall {
     this.isTimed = init.isTimed
     this.#cancellation = init.cancellation
     this.#gate = init.gate
+    this.#save = init.save
     this.#goesOn = init.goesOn
     this.isOver = init.isOver
     this.#taskQueue = init.taskQueue
@@ -322,6 +335,49 @@ export class CallScope implements RunningCall {
   /** True if others than the caller may know about the call. */
   get left(): boolean {
     return this.#passed !== undefined
+  }
+
+  /** Counts a call of the method as open until the returned function is called, unless it is known to be a read. */
+  beginCall(target: TypeInfo | undefined, method: string): (() => void) | undefined {
+    if (target?.readOnly.has(method)) return undefined
+    this.#writes ??= { open: 0 }
+    const writes = this.#writes
+    writes.open++
+    return () => {
+      if (--writes.open === 0) writes.answered?.()
+    }
+  }
+
+  /** Resolves when no write of the method is open, and `pause` has let it take the answers. */
+  async writesAnswered(pause: () => Promise<void>): Promise<void> {
+    const writes = this.#writes
+    if (writes === undefined) return
+    do {
+      if (writes.open > 0) await new Promise<void>((answered) => Object.assign(writes, { answered }))
+      await pause()
+    } while (writes.open > 0)
+  }
+
+  checkpoint(): Promise<void> {
+    if (this.transaction !== undefined || this.flow !== undefined) return this.save(undefined)
+    return this.checkpointer?.checkpoint(this) ?? this.pass()
+  }
+
+  /** Rejects with StateError where there are no checkpoints. */
+  async save(patches: Uint8Array | undefined): Promise<void> {
+    if (this.#save === undefined) throw this.mistake(new StateError(this.#whyNoCheckpoint()))
+    this.#passed = undefined // The next calls depend on this record.
+    if (this.drawn !== undefined) this.drawn = 0
+    return this.#save(patches)
+  }
+
+  #whyNoCheckpoint(): string {
+    const start = `${this.chain.at(-1)} can't take a checkpoint in a`
+    if (this.transaction !== undefined)
+      return `${start} transaction, which stores all of its changes or none. Make the transactions from a loop in an ordinary method`
+    return this.flow === undefined
+      ? `${start} hook. Put the work into a method, and start that with this.schedule.after(0, this.method)`
+      : `${start} workflow. Use update() in a step, or call a method of an actor that takes checkpoints`
   }
 
   /** All calls of a method share one gate, because they depend on the same state. */

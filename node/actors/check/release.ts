@@ -170,7 +170,7 @@ export class Release {
   async #start(info: TypeInfo, actor: ActorKey, stored: Replayed): Promise<object | string> {
     const data = { meshId: '', key: actor, peer: '', boot: '', restarts: 0, restored: true, epoch: 0 }
     const context = new Context(data, this.#reachable)
-    const limits = { maxBytes: Number.POSITIVE_INFINITY, makeRef: this.makeRef }
+    const limits = { maxBytes: Number.POSITIVE_INFINITY, makeRef: this.makeRef, clock: realClock }
     let executor: LocalExecutor | undefined
     try {
       const { state, fields } = await inPresentShape(info, stored, this.makeRef, async (init) => {

@@ -11,7 +11,7 @@ import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
 import type { CallScope, CallState } from '../call/scope.ts'
-import { areEqual, encodePatch, isLargeBinary, isObject } from './diff.ts'
+import { areEqual, difference, encodePatch, isLargeBinary, isObject } from './diff.ts'
 import { ListPart } from './draft-list.ts'
 import { leafCopy, type Part, partOf, patchOf, plain, type Whole } from './draft-part.ts'
 import { CollectionPart, RecordPart } from './draft-table.ts'
@@ -29,6 +29,8 @@ const spareCopies = new WeakMap<Binary, WeakRef<Binary>>()
 
 export class Draft implements CallState, Whole {
   readonly #base: StateCopy
+  /** The state of the last checkpoint. The views stay on `#base`, so the method may keep them. */
+  #saved: StateCopy | undefined
   /** Made on demand. */
   #looks: (() => void)[] | undefined
   readonly #view: unknown
@@ -113,8 +115,13 @@ export class Draft implements CallState, Whole {
 
   #patch(): Patch | undefined {
     for (const look of this.#looks ?? []) look()
-    const patch = patchOf(this.#base.state, this.state)
-    return this.#unknown ? this.#unknown.spare(this.#base.state, patch, this.#deleted) : patch // [keep-unknown-fields]
+    const stored = this.#stored
+    const patch = this.#saved ? difference(stored, plain(this.state)) : patchOf(stored, this.state)
+    return this.#unknown ? this.#unknown.spare(stored, patch, this.#deleted) : patch // [keep-unknown-fields]
+  }
+
+  get #stored(): object {
+    return (this.#saved ?? this.#base).state
   }
 
   encodeResult(result: unknown): Uint8Array {
@@ -123,12 +130,24 @@ export class Draft implements CallState, Whole {
     return encodeResult(result)
   }
 
-  finish(): Uint8Array | undefined {
-    this.shield.lift()
+  changeSoFar(): Uint8Array | undefined {
+    return this.shield.without(() => this.#encodeChange())
+  }
+
+  #encodeChange(): Uint8Array | undefined {
     if (!isObject(this.state))
       throw new StateError(`state was set to ${String(this.state)}: it must stay an object`)
     const patch = this.#patch()
-    const bytes = patch && encodePatch(this.#base.state, patch)
+    return patch && encodePatch(this.#stored, patch)
+  }
+
+  saved(copy: StateCopy): void {
+    this.#saved = copy
+  }
+
+  finish(): Uint8Array | undefined {
+    this.shield.lift()
+    const bytes = this.#encodeChange()
     this.discard()
     return bytes
   }

@@ -100,6 +100,18 @@ export class Shield {
     })
   }
 
+  /** Lifts the shield for the time of `work`, after which the method goes on. */
+  without<Result>(work: () => Result): Result {
+    const covered = [...(this.#proxies?.values() ?? [])].flatMap((each) => each.covered)
+    this.lift()
+    try {
+      return work()
+    } finally {
+      this.#isLifted = false
+      for (const container of covered) this.cover(container)
+    }
+  }
+
   lift(): void {
     this.#isLifted = true
     if (this.#proxies === undefined) return

@@ -7,6 +7,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import type { AnyActor, AnyRef } from '../../api/actor.ts'
 import { UnknownMethodError } from '../../api/errors.ts'
 import type { Origin, Strayed } from '../../api/running-call.ts'
+import type { Clock } from '../../ports/ports.ts'
 import { runAppCode, startOf } from '../call/app-code.ts'
 import { passedOn } from '../call/call-errors.ts'
 import { unlessAborted } from '../call/cancellation.ts'
@@ -33,6 +34,7 @@ import { type Instance, makeInstance } from './instance.ts'
 import { explain, refuseChange, tooLarge } from './method-errors.ts'
 import { closeCall, openCall } from './open-calls.ts'
 import { loadOwn, OwnCallState } from './own-state.ts'
+import { RunCheckpoints } from './run-checkpoints.ts'
 import { UnknownFields } from './unknown-fields.ts'
 import { Updates } from './updates.ts'
 
@@ -40,6 +42,7 @@ import { Updates } from './updates.ts'
 export interface ExecutorLimits {
   readonly maxBytes: number
   readonly makeRef: MakeRef
+  readonly clock: Clock
 }
 
 export interface LocalExecutorInit extends Omit<ExecutorInit, 'lost' | 'signal'> {
@@ -60,6 +63,8 @@ export class LocalExecutor implements Executor {
   /** Made on demand. */
   #flows: Flows | undefined
   #unknown: UnknownFields | undefined
+  /** For the runs that have asked for a checkpoint. Made on demand. */
+  #checkpoints: Map<CallScope, RunCheckpoints> | undefined
   #isOver = false
 
   /** Throws errors of the constructor, or UnserialisableValue if the initial state cannot be stored. */
@@ -112,10 +117,33 @@ export class LocalExecutor implements Executor {
     returned: PromiseLike<unknown>,
   ): Promise<Outcome> {
     try {
-      return this.#returned(work, scope, draft, await returned)
+      const value = await returned
+      if (this.#checkpoints?.has(scope)) await this.#checkpoints.get(scope)?.end()
+      return this.#returned(work, scope, draft, value)
     } catch (error) {
+      if (this.#checkpoints?.has(scope)) await this.#checkpoints.get(scope)?.end()
       return this.#threw(work, scope, draft, error)
     }
+  }
+
+  checkpoint(scope: CallScope): Promise<void> {
+    const changeSoFar = () => this.#withinLimit(runAppCode(scope, () => scope.draft?.changeSoFar?.()))
+    this.#checkpoints ??= new Map()
+    const checkpoints =
+      this.#checkpoints.get(scope) ?? new RunCheckpoints(scope, this.#limits.clock, changeSoFar)
+    this.#checkpoints.set(scope, checkpoints)
+    return checkpoints.request()
+  }
+
+  #withinLimit(patches: Uint8Array | undefined): Uint8Array | undefined {
+    const { maxBytes } = this.#limits
+    if (patches === undefined || patches.length <= maxBytes) return patches
+    throw tooLarge('change of state', patches.length, maxBytes)
+  }
+
+  #close(scope: CallScope): void {
+    closeCall(scope)
+    this.#checkpoints?.delete(scope)
   }
 
   #returned(work: Invocation, scope: CallScope, draft: CallState, returned: unknown): Outcome {
@@ -126,11 +154,10 @@ export class LocalExecutor implements Executor {
     const value = isValue ? lasting(returned) : undefined
     const result = kind === 'hook' || isValue ? NOTHING : draft.encodeResult(returned)
     if (result.length > maxBytes) throw tooLarge('result', result.length, maxBytes)
-    closeCall(scope)
+    this.#close(scope)
     const patches = this.#info.ownState ? runAppCode(scope, () => draft.finish()) : draft.finish() // runs getState
     if (kind === 'read' || kind === 'watch') refuseChange(this.#info, method, patches)
-    if (patches !== undefined && patches.length > maxBytes)
-      throw tooLarge('change of state', patches.length, maxBytes)
+    this.#withinLimit(patches)
     const { left } = scope
     if (!isValue) return { result, patches, left, hasUsedId: scope.drawn !== undefined }
     return { result, value, reads: draft.reads?.root, patches, left }
@@ -142,12 +169,13 @@ export class LocalExecutor implements Executor {
       scope.bypass?.error(error) ?? (scope.flow ? explainFrozen(error) : error),
     )
     draft.discard() // comes last, because the error may contain a part of the state
-    closeCall(scope)
+    this.#close(scope)
     return { error: frame }
   }
 
   changed({ copy }: Version): void {
     this.#flows?.updates.changed(copy)
+    if (this.#checkpoints) for (const run of this.#checkpoints.values()) run.recorded(copy)
   }
 
   notify(isEnding: boolean): void {
@@ -193,6 +221,7 @@ export class LocalExecutor implements Executor {
       draft.call = scope
       draft.isRead = kind === 'read' || kind === 'watch'
     }
+    if (kind === 'write' || kind === 'hook') scope.checkpointer = this
     if (kind !== 'workflow' && kind !== 'step') openCall({ scope, kind, base: base.copy })
     return scope
   }

@@ -33,7 +33,7 @@ export class OwnCallState implements CallState {
   readonly #type: string
   readonly #actor: OwnStateActor
   /** Not held, because no other call changes it before this one counts [own-state-is-exclusive]. */
-  readonly #base: StateCopy
+  #base: StateCopy
   readonly #isRead: boolean
   readonly #unknown: UnknownFields | undefined
 
@@ -49,7 +49,15 @@ export class OwnCallState implements CallState {
     return encodeUser(result, 'result')
   }
 
+  saved(copy: StateCopy): void {
+    this.#base = copy
+  }
+
   finish(): Uint8Array | undefined {
+    return this.changeSoFar()
+  }
+
+  changeSoFar(): Uint8Array | undefined {
     if (!this.#isRead) asLoaded.delete(this.#actor)
     const state = asLoaded.get(this.#actor) ?? this.#base.state
     let patch = difference(state, stateOf(this.#type, this.#actor))

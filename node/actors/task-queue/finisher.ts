@@ -1,12 +1,13 @@
 // Runs the calls in the task queue that were left half done, until each has returned or thrown
-// [enqueued-call-finishes], [step-call-is-postponed].
+// [enqueued-call-finishes], [step-call-is-postponed], [checkpointed-call-outlives-caller].
 
-import type { CallEntry } from '../../../checkpoint/records/task-queue.ts'
+import type { CallEntry, Progress } from '../../../checkpoint/records/task-queue.ts'
 import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
+import { CallTimeoutError } from '../../api/errors.ts'
 import type { Clock } from '../../ports/ports.ts'
-import { Backoff } from '../../ports/timing.ts'
+import { Backoff, NO_LIMIT_MS } from '../../ports/timing.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
-import { type ErrorFrame, plainError } from '../messages/remote-error.ts'
+import { type ErrorFrame, plainError, toFrame } from '../messages/remote-error.ts'
 import { ownCall, type TaskQueueDelegate } from './task-queue-runner.ts'
 
 /** The path of a call that its actor finishes by itself [enqueued-call-finishes]. No nested call has such a path. */
@@ -30,7 +31,7 @@ interface Pending {
   timer?: { cancel(): void }
 }
 
-export type Receive = (frame: CallFrame, reply: Reply) => void
+export type Receive = (frame: CallFrame, reply: Reply, isFromCheckpoint: boolean) => void
 
 /** Reports that a call cannot run, for example because a new release has removed its method. */
 type Refused = (entry: CallEntry, error: ErrorFrame) => void
@@ -97,8 +98,19 @@ export class Finisher {
 
   #run(pending: Pending): void {
     const { n } = pending.entry
-    if (this.entryOf(n) === undefined) this.#pending.delete(n)
-    else this.#receive(this.#frameOf(pending.entry), (answer) => this.#answered(pending, answer))
+    const entry = this.entryOf(n)
+    if (entry === undefined) return void this.#pending.delete(n)
+    const frame = { ...this.#frameOf(entry), ...(entry.progress && this.#ofCaller(entry.progress)) }
+    const reply: Reply = (answer) => this.#answered(pending, answer)
+    if (frame.leftMs > 0) return this.#receive(frame, reply, entry.progress !== undefined)
+    const late = `the time-out of ${frame.actor}.${frame.method} was over before the call could go on from its checkpoint`
+    reply({ kind: 'error', error: toFrame(new CallTimeoutError(late, { executed: 'unknown' })) })
+  }
+
+  /** A call that goes on from a checkpoint keeps its ID, so its caller's retry joins it, and can cancel it. */
+  #ofCaller({ call, deadline, dropsResult }: Progress): Partial<CallFrame> {
+    const leftMs = deadline === undefined ? NO_LIMIT_MS : deadline - this.#init.services.clock.wall()
+    return { id: call, leftMs, isTimed: deadline === undefined ? undefined : true, dropsResult, alarm: true }
   }
 
   #answered(pending: Pending, answer: Answer): void {

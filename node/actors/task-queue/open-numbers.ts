@@ -1,6 +1,6 @@
 // Numbers an actor's own calls. A number is open while its call may be repeated; the lowest is the low-water mark.
 
-import { numbersFrom, type TaskQueue } from '../../../checkpoint/records/task-queue.ts'
+import { numbersFrom, openNumberOf, type TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import { numbersIn } from '../../../checkpoint/records/workflows.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { Ascending, type Place } from '../call/ascending.ts'
@@ -29,8 +29,8 @@ export class OpenNumbers {
     this.#taskQueue = taskQueue
     this.#first = () => numbersFrom(generation(), epoch)
     for (const { n, target } of [...taskQueue.sends()].sort((a, b) => a.n - b.n)) this.openSend(n, target)
-    for (const { n } of taskQueue.alarms()) if (n > 0) this.openRun(n)
-    for (const { n } of taskQueue.calls()) this.openRun(n)
+    for (const { n } of taskQueue.alarms()) this.openRun(n)
+    for (const call of taskQueue.calls()) this.openRun(openNumberOf(call))
     for (const n of taskQueue.workflows.all().flatMap(numbersIn)) this.openRun(n)
   }
 
@@ -49,8 +49,9 @@ export class OpenNumbers {
     this.#sends.set(n, { target, amongAll: known?.amongAll ?? this.#all.add(n), amongOwn: own.add(n) })
   }
 
-  /** For the run of an alarm, a step, or a call with a key. */
+  /** For the run of an alarm, a step, or a call in the task queue. 0 is no number. */
   openRun(n: number): void {
+    if (n === 0) return
     this.#runs ??= new Set()
     this.#runs.add(n)
   }
@@ -73,6 +74,12 @@ export class OpenNumbers {
   /** The lowest open number; if none is open, a number above all that were given. */
   lowest(): number {
     return Math.min(this.#all.lowest ?? this.#above(), ...(this.#runs ?? []))
+  }
+
+  /** The same without one number, whose nested calls are never made again. */
+  lowestBut(n: number): number {
+    const others = [...this.#sends.keys(), ...(this.#runs ?? [])].filter((other) => other !== n)
+    return others.reduce((a, b) => Math.min(a, b), this.#above())
   }
 
   lowestTo(target: ActorKey): number {

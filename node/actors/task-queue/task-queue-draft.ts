@@ -104,6 +104,24 @@ export class TaskQueueDraft {
     return this.#seed && hashOf(`${this.#seed().id} ${this.#caused.next(what)} ${what}`)
   }
 
+  /**
+   * For a checkpoint: removes the changes so far, and goes on from the task queue that has them. The last change of the running
+   * alarm stays, because the alarm has to be retried if its method throws later.
+   */
+  takeChanges(alarm: string | undefined): {
+    readonly changes: readonly TaskQueueChange[]
+    readonly ofAlarm?: TaskQueueChange | undefined
+  } {
+    const all = this.changes.splice(0)
+    const isOfAlarm = ([kind, id]: TaskQueueChange): boolean =>
+      (kind === 'set' || kind === 'gone') && id === alarm
+    const ofAlarm = all.findLast(isOfAlarm)
+    this.#changed = this.#workflows = this.#caused = undefined
+    this.#sends = this.#sendBytes = 0
+    if (ofAlarm !== undefined) this.#change(ofAlarm)
+    return { changes: all.filter((change) => !isOfAlarm(change)), ofAlarm }
+  }
+
   /** Throws TaskQueueFullError. */
   send(
     { key, init }: Pick<Target, 'key' | 'init'>,

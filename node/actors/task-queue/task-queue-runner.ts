@@ -4,13 +4,15 @@ import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
 import {
   type AlarmEntry,
+  openNumberOf,
+  type Progress,
   type SendEntry,
   sendLine,
   type TaskQueue,
   type TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
 import { numbersIn } from '../../../checkpoint/records/workflows.ts'
-import { type ActorKey, actorCaller } from '../../../mesh/ids.ts'
+import { type ActorKey, actorCaller, type CallerId, isBoot } from '../../../mesh/ids.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { hashOf } from '../call/keys.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
@@ -40,6 +42,7 @@ export interface TaskQueueDelegate {
   readonly journal: Pick<JournalSide, 'confirm'>
   readonly services: {
     readonly taskQueue: TaskQueueServices
+    readonly isGone: (caller: CallerId) => boolean
     readonly watches: { of(actor: ActorEntry['key']): { changed(): void } | undefined }
   }
 }
@@ -214,9 +217,12 @@ export class TaskQueueRunner {
   }
 
   /** For one call. The draft of an alarm's run begins with the change of the alarm itself. `seen`: by a transaction. */
-  draft(alarm: AlarmEntry | undefined, seen?: TaskQueue): TaskQueueDraft {
+  draft(alarm: AlarmEntry | undefined, seen?: TaskQueue, progress?: Progress): TaskQueueDraft {
     const init = seen ? { ...this.#forDraft, taskQueue: seen } : this.#forDraft
-    return new TaskQueueDraft(init, alarm && afterRun(alarm, this.#services.clock.wall()))
+    return new TaskQueueDraft(
+      init,
+      alarm && (progress?.ofAlarm ?? afterRun(alarm, this.#services.clock.wall())),
+    )
   }
 
   /** For onActivate. */
@@ -249,10 +255,18 @@ export class TaskQueueRunner {
   /** Ends interrupted calls whose keys have expired without a repeat. They would hold down the low-water marks. */
   *#expiredCalls(): Iterable<TaskQueueChange> {
     const wall = this.#services.clock.wall()
-    for (const { id, until, ofStep, isInterrupted } of this.#init.log.taskQueue.calls()) {
-      if (until > wall) return
-      if (isInterrupted || !ofStep) yield ['ended', id] // a step's call outlasts any outage
+    for (const { id, key, until, ofStep, isInterrupted, progress } of this.#init.log.taskQueue.calls()) {
+      const mayExpire = isInterrupted || !(ofStep || progress) // A step's call, and a long one, outlast any outage.
+      if (mayExpire && (until <= wall || (progress && !key && this.#isAbandoned(progress))))
+        yield ['ended', id]
     }
+  }
+
+  /** Whether the caller will never repeat the call. A send or an alarm may come again under another ID, as a dead letter. */
+  #isAbandoned({ call, dropsResult }: Progress): boolean {
+    const isSend = dropsResult || (call.path === '' && !isBoot(call.caller))
+    const { log, services } = this.#init
+    return !isSend && (services.isGone(call.caller) || log.calls.lookup(call).kind === 'expired')
   }
 
   /**
@@ -265,6 +279,13 @@ export class TaskQueueRunner {
     return { n, lowWaterMark: Math.min(n, open.lowest()) }
   }
 
+  /** For the calls after a checkpoint. An alarm, or a send of the actor to itself, must not hold it down for hours. */
+  lowWaterMarkAfter({ n, call }: Progress): number {
+    const { key, incarnation } = this.#init.entry
+    const own = call.path === '' && call.caller === actorCaller(key, incarnation) ? call.n : 0
+    return Math.min(n, this.#neededNumbers.lowestBut(own))
+  }
+
   /** Must surround every commit with changes of the task queue. */
   record<Result>(changes: readonly TaskQueueChange[], commit: () => Result): Result {
     if (changes.length === 0) return commit()
@@ -273,8 +294,10 @@ export class TaskQueueRunner {
     const result = commit()
     for (const change of changes) {
       if (change[0] === 'send') this.#neededNumbers.openSend(change[1], change[2])
-      else if (change[0] === 'begun' || change[0] === 'entered') this.#neededNumbers.openRun(change[2])
-      else if (change[0] === 'step' && change[2].n > 0) this.#neededNumbers.openRun(change[2].n)
+      else if (change[0] === 'begun') this.#neededNumbers.openRun(change[2])
+      else if (change[0] === 'entered' || change[0] === 'checkpoint')
+        this.#neededNumbers.openRun(openNumberOf(log.taskQueue.call(change[1])))
+      else if (change[0] === 'step') this.#neededNumbers.openRun(change[2].n)
     }
     const runnable = this.#isHeld ? [] : changes
     void log.whenDurable(log.sequence).then(
@@ -345,7 +368,8 @@ export class TaskQueueRunner {
     const { taskQueue } = this.#init.log
     return changes.flatMap((change) => {
       if (change[0] === 'answered') return change[1]
-      if (change[0] === 'ended') return taskQueue.call(change[1])?.n ?? []
+      if (change[0] === 'ended' || change[0] === 'checkpoint')
+        return openNumberOf(taskQueue.call(change[1])) || []
       if (change[0] === 'finished') return numbersIn(taskQueue.workflows.get(change[1]))
       if (change[0] === 'step') {
         const before = taskQueue.workflows.get(change[1])?.steps.get(change[2].name)?.n

@@ -153,8 +153,14 @@ export type FromWorker =
       readonly options: Omit<ChangesOptions, 'signal'>
     }
   | { readonly t: 'flow'; readonly call: number; readonly run: number; readonly request: FlowRequest }
-  /** `this.checkpoint()` */
+  /** Waits at the output gate. */
   | { readonly t: 'pass'; readonly call: number; readonly run: number }
+  | {
+      readonly t: 'checkpoint'
+      readonly call: number
+      readonly run: number
+      readonly patches: Uint8Array | undefined
+    }
   /** Requests the next state of a watch, or one that is as fresh as a read. */
   | { readonly t: 'state'; readonly call: number; readonly watch: number; readonly isFresh: boolean }
   /** Ends a watch or a feed. */

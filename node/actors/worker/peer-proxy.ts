@@ -38,7 +38,7 @@ import type { TypeInfo } from '../type/type-info.ts'
 import { NOBODY, refusePresence } from '../watch/presence.ts'
 import { Reader, type ReaderInit } from '../watch/reader.ts'
 import type { AnswerTo } from './messages.ts'
-import { type Calling, type FromWorker, own, type SyncRequest, type ToWorker } from './messages.ts'
+import { type Calling, type FromWorker, moved, own, type SyncRequest, type ToWorker } from './messages.ts'
 import { followRelayed } from './watches.ts'
 
 /** The connection of a worker to the thread that started it. */
@@ -157,6 +157,11 @@ export class PeerProxy {
     await this.#request({ t: 'pass', call: this.#next++, run })
   }
 
+  async checkpoint(run: number, change: Uint8Array | undefined): Promise<void> {
+    const patches = change && own(change)
+    await this.#request({ t: 'checkpoint', call: this.#next++, run, patches }, moved(patches))
+  }
+
   /** The names of a workflow that is over get no answers, so they are forgotten then. */
   flow(run: number, place: FlowScope['place'], life: Cancellation): FlowScope {
     const calls: number[] = []
@@ -228,7 +233,8 @@ export class PeerProxy {
     options: CallOptions,
     t: 'call' | 'history' = 'call',
   ): Promise<unknown> {
-    const value = await this.#await(t, target, method, args, options)
+    const answer = this.#await(t, target, method, args, options)
+    const value = await answer.finally(currentScope()?.beginCall(this.#init.types.find(target.type), method))
     return decodeUser(value!, this.makeRef)
   }
 
@@ -307,10 +313,10 @@ export class PeerProxy {
     return scope && this.#runs.get(scope.chain)
   }
 
-  #request(message: FromWorker & { readonly call: number }): Promise<Answered> {
+  #request(message: FromWorker & { readonly call: number }, buffers: ArrayBuffer[] = []): Promise<Answered> {
     const answer = Promise.withResolvers<Answered>()
     this.#waiting.set(message.call, answer)
-    this.#init.post(message, [])
+    this.#init.post(message, buffers)
     return answer.promise
   }
 

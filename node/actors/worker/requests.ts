@@ -96,7 +96,9 @@ export class WorkerRequests {
       case 'state':
         return this.#state(message)
       case 'pass':
-        return this.#pass(message.call, message.run)
+        return this.#inOpenRun(message, (scope) => scope.pass())
+      case 'checkpoint':
+        return this.#inOpenRun(message, (scope) => outside(() => scope.save(message.patches)))
       case 'flow':
         return this.#settle(
           message.call,
@@ -171,10 +173,10 @@ export class WorkerRequests {
     )
   }
 
-  #pass(call: number, run: number): void {
+  #inOpenRun({ call, run }: { call: number; run: number }, work: (scope: CallScope) => Promise<void>): void {
     const scope = this.#init.scope(run)
-    const passed = scope?.open === true ? scope.pass() : Promise.reject(overText('this.checkpoint'))
-    this.#settle(call, passed.then(nothing))
+    const done = scope?.open === true ? work(scope) : Promise.reject(overText('this.checkpoint'))
+    this.#settle(call, done.then(nothing))
   }
 
   #settle(call: number, work: Promise<Uint8Array | undefined>): void {

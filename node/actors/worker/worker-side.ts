@@ -9,6 +9,7 @@ import type { ActorClasses, ActorContext } from '../../api/actor.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Services } from '../../api/services.ts'
 import { Cancellation } from '../call/cancellation.ts'
+import { afterCheckpoint } from '../call/keys.ts'
 import { Context } from '../execute/context.ts'
 import type { Invocation, Outcome, Version } from '../execute/executor.ts'
 import { LocalExecutor } from '../execute/local-executor.ts'
@@ -65,7 +66,7 @@ export class WorkerSide {
     })
     const { maxBytes, init } = start
     const strayed = (error: unknown): void => post({ t: 'strayed', error: toFrame(error) }, [])
-    this.#executor = new LocalExecutor({ info, context, init, strayed, limits: { maxBytes, makeRef } })
+    this.#executor = new LocalExecutor({ info, context, init, strayed, limits: { maxBytes, makeRef, clock } })
   }
 
   get initial(): Uint8Array {
@@ -136,6 +137,7 @@ export class WorkerSide {
     if (kind === 'workflow') this.#workflows.add(run)
     const ofThisRun: readonly ActorKey[] = [...chain]
     this.#peer.begin(run, ofThisRun)
+    let lastSeed = seed
     const work: Invocation = {
       kind,
       method,
@@ -145,7 +147,13 @@ export class WorkerSide {
       base: this.#version(),
       // The peer's thread makes the calls of this run, and knows their low-water marks and time limits.
       scope: {
-        seed: seed && (() => seed),
+        seed: seed && (() => lastSeed ?? seed),
+        save: place
+          ? undefined
+          : (patches) => {
+              lastSeed &&= afterCheckpoint(lastSeed)
+              return this.#peer.checkpoint(run, patches)
+            },
         lowWaterMarks: { own: 0, all: 0 },
         chain: ofThisRun,
         deadline: NO_TIME_LIMIT,

@@ -107,7 +107,19 @@ const taskQueue: TaskQueueData = [
   2,
   [[1, life.actor, 0, 'm', none, none]],
   [['a', 9, 0, 'm', none, 0, 0, { trace: { a: 'b' }, plannedAt: 8 }]],
-  [[false, 'k', 2, callKey, 'm', none, 9, { id: 's', at: 1 }]],
+  [
+    [
+      false,
+      { count: 1, at: 8, n: 2, seedId: 't', call: { caller: boot, n: 1, path: '' } },
+      'k',
+      2,
+      callKey,
+      'm',
+      none,
+      9,
+      { id: 's', at: 1 },
+    ],
+  ],
 ]
 const changes: readonly TaskQueueChange[] = [
   ['send', 3, life.actor, 0, 'm', none, none],

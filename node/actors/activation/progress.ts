@@ -1,0 +1,156 @@
+// Stores the progress of a running method, so that its call goes on from there on any host (ADR 0092).
+//
+//     while (this.state.step < steps) {
+//       await server.push(this.train())
+//       this.state.step++
+//       await this.checkpoint()
+//     }
+//
+// Each checkpoint is one record with the change of the state, the sends and the alarms so far. The first one also enters the
+// call into the task queue (entered-calls.ts). So the next object runs the call again before any other write, and the method
+// finds in the state where it was. execute/run-checkpoints.ts is the method's side.
+//
+// - [checkpoint-renumbers-calls] After each checkpoint, the method's calls have a new number of its actor, and another seed. A
+//   rerun finds the first results of the calls since then, and is never given those of an earlier round. Targets forget those.
+// - [checkpointed-call-outlives-caller] Such a call goes on without its caller. Only a cancellation, a time-out that the caller
+//   has set, or an admin call ends it, after its next checkpoint is stored.
+// - [progress-clears-blame] A checkpoint that changes the state ends the poison check of its call.
+// - [call-moves-at-checkpoint] While its shard is moving, a long call stops at a checkpoint, and the next owner resumes it.
+
+import type { CallEntry, Progress, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { ActorDiedError, StateError } from '../../api/errors.ts'
+import { NO_LIMIT_MS, sleep } from '../../ports/timing.ts'
+import { afterCheckpoint } from '../call/keys.ts'
+import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
+import { ownCall } from '../task-queue/task-queue-runner.ts'
+import { LONG_CALL_MS } from './drain.ts'
+import type { EnteredCalls } from './entered-calls.ts'
+import type { HookParts } from './hooks.ts'
+import type { Job } from './jobs.ts'
+import { isAdminCall } from './system-calls.ts'
+
+/** How often a checkpoint looks whether a full disk has room again. */
+const FULL_DISK_MS = 1000
+
+export interface ProgressParts extends HookParts {
+  readonly entered: () => EnteredCalls
+  /** Whether the actor's shard waits to move. */
+  readonly isMoving: () => boolean
+  /** A call waits at a checkpoint for that move. */
+  readonly parked: () => void
+}
+
+/** One run of a method that may write. */
+export interface Run {
+  readonly job: Job
+  readonly draft: TaskQueueDraft
+  /** False once the run is discarded. */
+  readonly goesOn: () => boolean
+  /** Checks the change against the indexes, and records it if the run goes on. */
+  readonly record: (patches: Uint8Array | undefined, changes: readonly TaskQueueChange[]) => Promise<void>
+}
+
+/** For a run that begins from a checkpoint. If an earlier run has failed, the call enters the task queue again. */
+export function resume(parts: ProgressParts, job: Job, { isInterrupted }: CallEntry, last: Progress): void {
+  const { log, taskQueue } = parts
+  if (!isInterrupted) return continueFrom(parts, job, last)
+  const changes = continuing(parts, job, { ...last, n: last.n || taskQueue.numberOf(undefined).n })
+  job.checkpointed = taskQueue.record(changes, () => log.commitTaskQueue(changes))
+  job.checkpointed.catch(() => {}) // The actor has ended here.
+}
+
+/** Lets the run go on from that checkpoint, and returns the changes that store the checkpoint. */
+function continuing(
+  parts: ProgressParts,
+  job: Job,
+  checkpoint: Omit<Progress, 'call' | 'deadline' | 'dropsResult'>,
+): readonly TaskQueueChange[] {
+  const { clock } = parts.services
+  const { id, isTimed, dropsResult } = job.frame
+  const entering = parts.entered().enter(job.frame, job.calls!.init.seed())
+  const deadline = isTimed && Math.ceil(clock.wall() + job.deadline - clock.now())
+  const progress = { ...checkpoint, call: entering.by ?? id, deadline, dropsResult }
+  continueFrom(parts, job, progress)
+  return [...entering.changes, ['checkpoint', entering.id, entering.until, progress]]
+}
+
+function continueFrom(
+  { services: { clock }, entry, taskQueue }: ProgressParts,
+  job: Job,
+  progress: Progress,
+): void {
+  const calls = job.calls!
+  const first = calls.init.seed()
+  // [checkpoint-renumbers-calls]
+  calls.continueWith({
+    root: ownCall(entry, progress.n, '').id,
+    seed: { ...first, id: progress.seedId, key: first.key ?? first.id },
+    lowWaterMark: () => taskQueue.lowWaterMarkAfter(progress),
+  })
+  job.checkpoints = progress.count
+  job.checkpointedAt = clock.now() - Math.max(0, clock.wall() - progress.at)
+  if (!job.frame.isTimed) job.deadline = clock.now() + NO_LIMIT_MS // [checkpointed-call-outlives-caller]
+}
+
+/** Resolves when the checkpoint is durable, and the method may go on. Never settles if the call moves. */
+export async function saveProgress(
+  parts: ProgressParts,
+  run: Run,
+  patches: Uint8Array | undefined,
+): Promise<void> {
+  const { job, goesOn } = run
+  const { jobs, entry, services } = parts
+  if (!goesOn())
+    throw new StateError(
+      `${entry.key} has given up this run of ${job.frame.method}, so it takes no checkpoint`,
+    )
+  if (job.checkpointError !== undefined) throw job.checkpointError
+  job.checkpointed = store(parts, run, patches)
+  await job.checkpointed.catch((error: unknown) => {
+    // The checkpoint has taken the sends out of the draft, so the method must not succeed without them.
+    job.checkpointError = error
+    throw error
+  })
+  if (patches !== undefined && job.endPoisonCheck !== undefined) {
+    job.endPoisonCheck()
+    delete job.endPoisonCheck
+    await services.poisonChecks.deregistered() // [progress-clears-blame]: the very next step may meet a crash.
+  }
+  const now = services.clock.now()
+  if (now >= job.deadline) job.cancellation.cancel()
+  if (job.cancellation.isCancelled) throw job.cancellation.signal.reason
+  if (Iterator.from(jobs.waiting).some(({ frame, deadline }) => isAdminCall(frame) && deadline > now))
+    throw new ActorDiedError(
+      `${entry.key} is being restarted, restored or deleted, so ${job.frame.method} has ended at a checkpoint. A new call finds the state of that checkpoint, unless it was replaced`,
+      { executed: 'unknown' },
+    )
+  if (goesOn() && (!parts.isMoving() || now - job.runsSince! < LONG_CALL_MS)) return
+  Object.assign(job, { isParked: true, awaitsMove: true }) // [call-moves-at-checkpoint]
+  parts.parked()
+  await new Promise(() => {})
+}
+
+/** Takes its numbers at once, because other branches of the method may go on meanwhile. */
+async function store(parts: ProgressParts, run: Run, patches: Uint8Array | undefined): Promise<void> {
+  const { job, draft } = run
+  const { frame } = job
+  const { log, services, taskQueue } = parts
+  const { clock, mesh } = services
+  const before = parts.entered().entryOf(frame)
+  if (mesh.quota.isFull && before === undefined) throw mesh.quota.error()
+  const { changes, ofAlarm } = draft.takeChanges(job.alarm?.id)
+  if (changes.some(([kind]) => kind === 'deleted'))
+    throw new StateError(
+      `${frame.actor} has called deleteSelf before a checkpoint. Call it after the last one`,
+    )
+  const stored = continuing(parts, job, {
+    count: (before?.progress?.count ?? 0) + 1,
+    at: Math.floor(clock.wall()),
+    n: taskQueue.numberOf(undefined).n,
+    seedId: afterCheckpoint(job.calls!.seed).id,
+    ofAlarm,
+  })
+  while (mesh.quota.isFull && run.goesOn()) await sleep(clock, FULL_DISK_MS) // [promised-work-awaits-room]
+  await run.record(patches, [...changes, ...stored])
+  await log.whenDurable(log.sequence)
+}

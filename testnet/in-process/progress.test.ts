@@ -1,0 +1,215 @@
+// `await this.checkpoint()` inside a method: what survives, who goes on, and what ends such a call.
+
+import { setTimeout } from 'node:timers/promises'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { Actor, unique } from '../../node/index.ts'
+import { createTestMesh } from './index.ts'
+
+/** Stands for the work of one step, which takes as long as the test wants. */
+let compute: (step: number) => unknown
+
+class Tally extends Actor {
+  static readonly options = { readOnly: ['counts'] }
+  override state = { calls: 0, sends: 0 }
+  add(what: 'calls' | 'sends') {
+    return ++this.state[what]
+  }
+  counts() {
+    return this.state
+  }
+}
+
+class Job extends Actor {
+  static readonly options: object = { readOnly: ['progress'], transactions: ['atomic'] }
+  static readonly indexes = { label: unique((state: { label: string }) => state.label) }
+  override state = { step: 0, weights: new Float64Array(200), ids: [] as string[], label: '' }
+  async run(steps: number) {
+    const tally = this.context.actor(Tally, 'all')
+    const { state } = this
+    const { weights, ids } = state
+    while (state.step < steps) {
+      await tally.add('calls')
+      await compute(state.step)
+      void tally.send.add('sends')
+      weights[state.step++] = 1
+      ids.push(this.context.randomUUID())
+      await this.checkpoint()
+    }
+    return state.step
+  }
+  async together() {
+    const tally = this.context.actor(Tally, 'all')
+    const branch = async (n: number) => {
+      if (this.state.weights[n] !== 0) return
+      this.state.weights[n] = await tally.add('calls')
+      await this.checkpoint()
+    }
+    await Promise.all([0, 1, 2].map(branch))
+    await compute(0)
+  }
+  later(how: 'send' | 'alarm', steps: number) {
+    if (how === 'alarm') this.schedule.after(0, this.run, steps)
+    else void this.context.actor(Job, this.context.name).send.run(steps)
+  }
+  progress() {
+    const { step, weights, ids } = this.state
+    return { step, sum: weights.reduce((a, b) => a + b), ids: new Set(ids).size }
+  }
+  async name(label: string) {
+    this.state.label = label
+    await this.checkpoint().catch(() => {})
+    this.state.label = ''
+  }
+  take(label: string) {
+    this.state.label = label
+  }
+  async atomic() {
+    await this.checkpoint()
+  }
+}
+
+/** `ran` has the steps that were begun. */
+async function stage(peers = 4) {
+  const mesh = await createTestMesh({ peers, actors: { Job, Tally }, log: () => {} })
+  onTestFinished(() => mesh.close())
+  const job = mesh.actor(Job, 'one')
+  const ran: number[] = []
+  const planned = new Map<number, () => unknown>()
+  compute = (step) => {
+    const work = planned.get(step)
+    ran.push(step)
+    planned.delete(step)
+    return work?.()
+  }
+  /** Resolves when that step first runs, with the function that lets it end. */
+  const reach = (step: number) =>
+    new Promise<() => void>((reached) => planned.set(step, () => new Promise<void>(reached)))
+  const crash = () => mesh.crash(mesh.hostOf(job))
+  const expectDone = async (steps: number, calls = steps) => {
+    await mesh.advance('1 minute')
+    expect(await job.progress()).toEqual({ step: steps, sum: steps, ids: steps })
+    expect(await mesh.actor(Tally, 'all').counts()).toEqual({ calls, sends: steps })
+  }
+  return { mesh, job, ran, planned, reach, crash, expectDone }
+}
+
+function diverge(): never {
+  throw new Error('diverged')
+}
+
+describe('[checkpoint-renumbers-calls]: only the step since the last checkpoint runs again', () => {
+  test.each([{}, { idempotencyKey: 'k' }])('for a call with %o', async (options) => {
+    const { job, ran, reach, crash, expectDone } = await stage()
+    const [reached, answer] = [reach(3), job.with(options).run(6)]
+    await reached
+    expect(await job.progress()).toEqual({ step: 3, sum: 3, ids: 3 })
+    await crash()
+    expect(await answer).toBe(6)
+    expect(ran).toEqual([0, 1, 2, 3, 3, 4, 5])
+    await expectDone(6)
+  })
+
+  test.each(['send', 'alarm'] as const)(
+    'for the %s, whose retry after a throw makes new calls',
+    async (how) => {
+      const { job, ran, planned, reach, crash, expectDone } = await stage()
+      planned.set(4, diverge)
+      await Promise.all([reach(2), job.later(how, 6)])
+      await crash()
+      await expectDone(6, 7)
+      expect(ran).toEqual([0, 1, 2, 2, 3, 4, 4, 5])
+    },
+  )
+})
+
+test('[checkpointed-call-outlives-caller]: a single peer goes on by itself, before any other write', async () => {
+  const { mesh, job, reach, expectDone } = await stage(1)
+  job.run(5).catch(() => {})
+  await reach(2)
+  await mesh.crash(0)
+  await mesh.restart(0)
+  expect(await job.run(0)).toBe(5)
+  await expectDone(5)
+})
+
+test('[checkpoint-follows-calls]: the branches of a method save all that they have begun', async () => {
+  const { mesh, job, reach, crash } = await stage()
+  const answer = job.together()
+  await reach(0)
+  await crash()
+  await answer
+  expect(await mesh.actor(Tally, 'all').counts()).toMatchObject({ calls: 3 })
+})
+
+test('a throw goes back to the last checkpoint, and the call does not come again', async () => {
+  const { job, planned, crash, expectDone } = await stage()
+  planned.set(2, diverge)
+  await expect(job.run(5)).rejects.toThrow('diverged')
+  await crash()
+  await expectDone(2, 3)
+})
+
+test.each([{}, { idempotencyKey: 'k' }])('a cancellation ends a resumed call with %o', async (options) => {
+  const { job, reach, crash, expectDone } = await stage()
+  const stop = new AbortController()
+  const [first, second] = [reach(1), reach(4)]
+  const answer = job.with({ ...options, signal: stop.signal }).run(50)
+  await first
+  await crash()
+  const goOn = await second
+  stop.abort()
+  await expect(answer).rejects.toMatchObject({ code: 'CALL_CANCELLED' })
+  await job.progress()
+  goOn()
+  await expectDone(5)
+})
+
+test('a restart ends a send at its next checkpoint, and its dead letter goes on from there', async () => {
+  const { mesh, job, reach, expectDone } = await stage()
+  const [goOn] = await Promise.all([reach(2), job.later('send', 6)])
+  const restarted = mesh.node.restartActor(Job, 'one')
+  await job.progress()
+  goOn()
+  await restarted
+  await expectDone(3)
+  const letters = await mesh.node.deadLetters()
+  expect(letters).toMatchObject([{ code: 'ACTOR_DIED' }])
+  await mesh.node.retryDeadLetters(letters.map(({ id }) => id))
+  await expectDone(6)
+})
+
+test('[call-moves-at-checkpoint]: a deployment neither waits for the call, nor repeats a step', async () => {
+  const { mesh, job, ran, expectDone } = await stage(3)
+  let isDeployed = false
+  compute = (step) => ran.push(step) && (isDeployed || setTimeout(50))
+  await job.later('alarm', 200)
+  await mesh.restart(mesh.hostOf(job))
+  isDeployed = true
+  expect(ran.length).toBeLessThan(200)
+  await expectDone(200)
+  expect(ran).toEqual(Array.from({ length: 200 }, (_, n) => n))
+})
+
+test('[progress-clears-blame]: crashes with a step between them never add up', async () => {
+  const { mesh, job, reach } = await stage(3)
+  const steps = [1, 2, 3, 4, 5, 6].map(reach)
+  const answer = job.run(7)
+  for (const reached of steps) {
+    await Promise.race([reached, answer])
+    const host = mesh.hostOf(job)
+    await mesh.crash(host)
+    await mesh.restart(host)
+  }
+  expect(await answer).toBe(7)
+})
+
+test('a checkpoint that an index refuses fails the call, even if the method catches that', async () => {
+  const { mesh, job } = await stage(1)
+  await mesh.actor(Job, 'other').take('x')
+  await expect(job.name('x')).rejects.toMatchObject({ code: 'TAKEN' })
+})
+
+test('a transaction takes no checkpoint', async () => {
+  const { job } = await stage(1)
+  await expect(job.atomic()).rejects.toThrow("can't take a checkpoint in a transaction")
+})
