@@ -70,7 +70,7 @@ class Job extends Actor {
 
 /** `ran` has the steps that were begun. */
 async function stage(peers = 4) {
-  const mesh = await createTestMesh({ peers, actors: { Job, Tally }, log: () => {} })
+  const mesh = await createTestMesh({ peers, actors: { Job, Tally }, patienceMs: 1, log: () => {} })
   onTestFinished(() => mesh.close())
   const job = mesh.actor(Job, 'one')
   const ran: number[] = []
@@ -162,6 +162,27 @@ test.each([{}, { idempotencyKey: 'k' }])('a cancellation ends a resumed call wit
   await job.progress()
   goOn()
   await expectDone(5)
+})
+
+test.each([
+  ['is lost in a failover ends the call with its lease', true, 3],
+  ['never comes, because the caller has died, lets the call go on', false, 6],
+])('a cancellation that %s', async (_, isCancelled, steps) => {
+  const { mesh, job, reach, expectDone } = await stage(isCancelled ? 4 : 1)
+  const stop = new AbortController()
+  const caller = isCancelled ? job : mesh.peer(0).actor(Job, 'one')
+  caller
+    .with({ signal: stop.signal })
+    .run(6)
+    .catch(() => {})
+  await reach(3)
+  const [host, resumed] = [mesh.hostOf(job), reach(3)]
+  await mesh.crash(host)
+  if (isCancelled) stop.abort()
+  await mesh.restart(host)
+  await mesh.advance('2 minutes')
+  ;(await resumed)()
+  await expectDone(steps, Math.max(4, steps))
 })
 
 test('a restart ends a send at its next checkpoint, and its dead letter goes on from there', async () => {

@@ -508,7 +508,9 @@ export class Jobs {
     const pauseMs = (): number =>
       Math.max(leftMs() - DEFAULT_TIMEOUT_MS + POLL_MS, Math.min(leftMs(), POLL_MS))
     const look = (): void => {
-      if (outlivesCaller(job) && this.#computes(job))
+      const { id, isTimed } = job.frame
+      const isOrphan = job.checkpoints && !isTimed && this.#services.isGone(id.caller) // [checkpointed-call-outlives-caller]
+      if (isOrphan || (outlivesCaller(job) && this.#computes(job)))
         job.deadline = Math.max(job.deadline, this.#clock.now() + DEFAULT_TIMEOUT_MS)
       if (leftMs() > 0) job.timer = this.#clock.setTimer(pauseMs(), look)
       else job.cancellation.cancel()

@@ -12,8 +12,9 @@
 //
 // - [checkpoint-renumbers-calls] After each checkpoint, the method's calls have a new number of its actor, and another seed. A
 //   rerun finds the first results of the calls since then, and is never given those of an earlier round. Targets forget those.
-// - [checkpointed-call-outlives-caller] Such a call goes on without its caller. Only a cancellation, a time-out that the caller
-//   has set, or an admin call ends it, after its next checkpoint is stored.
+// - [checkpointed-call-outlives-caller] Such a call goes on if its caller dies. A cancellation, a time-out that the caller has
+//   set, or an admin call ends it, after its next checkpoint is stored. So does the end of its lease while the caller lives,
+//   because a cancellation can get lost in a failover.
 // - [progress-clears-blame] A checkpoint that changes the state ends the poison check of its call.
 // - [call-moves-at-checkpoint] While its shard is moving, a long call stops at a checkpoint, and the next owner resumes it.
 
@@ -23,6 +24,7 @@ import { NO_LIMIT_MS, sleep } from '../../ports/timing.ts'
 import { afterCheckpoint } from '../call/keys.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { ownCall } from '../task-queue/task-queue-runner.ts'
+import { isSend } from './callers.ts'
 import { LONG_CALL_MS } from './drain.ts'
 import type { EnteredCalls } from './entered-calls.ts'
 import type { HookParts } from './hooks.ts'
@@ -89,7 +91,9 @@ function continueFrom(
   })
   job.checkpoints = progress.count
   job.checkpointedAt = clock.now() - Math.max(0, clock.wall() - progress.at)
-  if (!job.frame.isTimed) job.deadline = clock.now() + NO_LIMIT_MS // [checkpointed-call-outlives-caller]
+  const { id, key, ofStep, isTimed } = job.frame
+  const needsNoLease = key !== undefined || ofStep || isSend(id) // [enqueued-call-finishes]
+  if (needsNoLease && !isTimed) job.deadline = clock.now() + NO_LIMIT_MS
 }
 
 /** Resolves when the checkpoint is durable, and the method may go on. Never settles if the call moves. */

@@ -6,6 +6,7 @@ import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
 import { CallTimeoutError } from '../../api/errors.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Backoff, NO_LIMIT_MS } from '../../ports/timing.ts'
+import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { type ErrorFrame, plainError, toFrame } from '../messages/remote-error.ts'
 import { ownCall, type TaskQueueDelegate } from './task-queue-runner.ts'
@@ -109,7 +110,8 @@ export class Finisher {
 
   /** A call that goes on from a checkpoint keeps its ID, so its caller's retry joins it, and can cancel it. */
   #ofCaller({ call, deadline, dropsResult }: Progress): Partial<CallFrame> {
-    const leftMs = deadline === undefined ? NO_LIMIT_MS : deadline - this.#init.services.clock.wall()
+    const leaseMs = dropsResult ? NO_LIMIT_MS : DEFAULT_TIMEOUT_MS
+    const leftMs = deadline === undefined ? leaseMs : deadline - this.#init.services.clock.wall()
     return { id: call, leftMs, isTimed: deadline === undefined ? undefined : true, dropsResult, alarm: true }
   }
 
