@@ -57,6 +57,11 @@ export class SimThreads {
     return thread
   }
 
+  /** The oldest thread hears nothing for so long, as if it computed. */
+  block(ms: number): void {
+    this.#running.values().next().value!.block(ms)
+  }
+
   /** Ends one of the threads. False if there is none. */
   lose(): boolean {
     const all = [...this.#running]
@@ -88,6 +93,8 @@ class SimThread implements Thread {
   readonly #outbox: FromWorker[] = []
   #workerSide: WorkerSide | undefined
   #over = false
+  /** The latest time for which it was blocked, and the length of all earlier ones. */
+  #block = { from: 0, until: 0, earlierMs: 0 }
 
   constructor(
     init: ThreadInit,
@@ -107,7 +114,23 @@ class SimThread implements Thread {
     if (message.t === 'run') this.unanswered.set(message.run, message.args)
     this.#inbox.push(structuredClone(message))
     // Each delivery takes the oldest message, so they stay in order whatever time each takes.
-    this.#later(() => this.#workerSide?.hear(this.#inbox.shift()!))
+    this.#later(() => this.#hearNext())
+  }
+
+  block(ms: number): void {
+    const from = this.#clock.now()
+    this.#block = { from, until: from + ms, earlierMs: this.busyMs() }
+  }
+
+  busyMs(): number {
+    const { from, until, earlierMs } = this.#block
+    return earlierMs + Math.min(until, this.#clock.now()) - from
+  }
+
+  #hearNext(): void {
+    const leftMs = this.#block.until - this.#clock.now()
+    if (leftMs > 0) this.#clock.setTimer(leftMs, () => this.#later(() => this.#hearNext()))
+    else this.#workerSide?.hear(this.#inbox.shift()!)
   }
 
   end(): void {

@@ -69,15 +69,15 @@ export interface ActorOptions {
    */
   readonly idleMs?: number
   /**
-   * `'worker'`: each actor runs in its own worker thread. An endless loop, `process.exit` or a full heap ends only this
-   * thread. The actor then starts again from its log, which counts as a failed start
-   * (`maxRestarts`), and running calls are retried (`maxRetries`). The thread loads the class from its module: the
-   * one given to `--actors`, or `worker`.
+   * `'worker'`: each actor runs in its own worker thread, where a method may compute for as long as it likes. Reads are
+   * answered meanwhile. `process.exit` or a full heap ends only this thread. The actor then starts again from its log, which
+   * counts as a failed start (`maxRestarts`), and running calls are retried (`maxRetries`). The thread loads the class from
+   * the module that the mesh has loaded, as with `--actors`. With `createNode`, give `worker`.
    */
   readonly isolation?:
     | 'worker'
     | {
-        /** The module that exports the class: `new URL('./actors.js', import.meta.url)`. */
+        /** The module that exports the class, usually `import.meta.url`. */
         readonly worker?: URL | string
         /** The thread is ended if it awaits nothing for this many milliseconds. At least 250. Default: no limit. */
         readonly unresponsiveMs?: number

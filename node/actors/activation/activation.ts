@@ -134,6 +134,9 @@ export class Activation {
   get hasObject(): boolean {
     return this.#receiver !== undefined
   }
+  get isComputing(): boolean {
+    return this.#live?.executor.isComputing === true
+  }
   get isLeaving(): boolean {
     return this.#life.isLeaving
   }
@@ -588,7 +591,8 @@ export class Activation {
     if (reason === 'passivated') live.taskQueue.sleep()
     else await live.drain()
     const { changed } = log
-    if (!live.isSpoiled && !signal.aborted && !log.taskQueue.prepared)
+    // A thread that computes for an interrupted call would not get to the hook.
+    if (!live.isSpoiled && !live.executor.isComputing && !signal.aborted && !log.taskQueue.prepared)
       await live
         .runHook({ name: 'onDeactivate', argument: reason }, { signal, goesOn: () => !signal.aborted })
         .catch((error: unknown) => {

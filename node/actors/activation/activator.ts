@@ -63,6 +63,8 @@ interface Failure {
   readonly cause: string
   /** The class cannot use the state. Another release may, so that is no reason to halt. */
   readonly isUnfit?: boolean
+  /** Its thread was ended to stop cancelled work, which counts as no failure. */
+  readonly wasCancelled?: boolean
   /** The call for which a new actor was being made. */
   readonly creator?: Job | undefined
   /** For a creator that waits for another release. */
@@ -84,7 +86,7 @@ export class Activator {
 
   /** The serving object was lost, and that is not counted yet. */
   get hasLost(): boolean {
-    return this.#failure?.what === 'its object'
+    return this.#failure?.what === 'its object' && !this.#failure.wasCancelled
   }
 
   /** Counts a crash of the former owner against `maxRestarts`, if the actor was awake there. */
@@ -170,8 +172,9 @@ export class Activator {
   async pause(signal: AbortSignal): Promise<undefined> {
     const { info, services, log, jobs } = this.#init
     const { entry, living } = log
-    const { what, cause, isUnfit, creator, answer } = this.#failure!
+    const { what, cause, isUnfit, wasCancelled, creator, answer } = this.#failure!
     this.#failure = undefined
+    if (wasCancelled) return
     if (services.clock.now() - this.#servedAt >= STEADY_MS) this.#streak = undefined
     this.#servedAt = Number.POSITIVE_INFINITY
     this.#streak ??= { count: 0, pause: new Backoff(PAUSE_FIRST_MS, START_MOST_MS) }
@@ -285,7 +288,7 @@ export class Activator {
 
   #handlers(entry: ActorEntry): Pick<ExecutorInit, 'lost' | 'strayed'> {
     return {
-      lost: (lost, cause) => this.#lost(lost, { what: 'its object', cause }),
+      lost: (lost, cause, wasCancelled) => this.#lost(lost, { what: 'its object', cause, wasCancelled }),
       strayed: (error) => this.#init.services.strayed(entry, error),
     }
   }

@@ -15,6 +15,8 @@ export interface Activity {
   readonly running: readonly Running[]
   /** The actor has no object yet, or its object is being replaced. */
   readonly isStarting?: true
+  /** The actor's own thread is busy, so its long call does not merely wait. */
+  readonly isComputing?: true
 }
 
 export interface Running {

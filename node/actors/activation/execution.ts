@@ -44,6 +44,7 @@ import {
   ExecutorLost,
   type Invocation,
   type Outcome,
+  RunAgain,
   type Version,
   versionOf,
 } from '../execute/executor.ts'
@@ -130,6 +131,8 @@ export interface ExecutionInit extends ProgressParts {
   readonly transact: (job: Job) => Later
   /** Does the work in a turn of its own, unless the object stops first. */
   readonly inTurn: (work: () => void) => void
+  /** Takes a read back, as if it had just arrived. */
+  readonly readAgain: (job: Job) => void
   /** Called whenever a method has returned. */
   readonly returned: () => void
   readonly stateChanged: () => void
@@ -416,7 +419,19 @@ export class Execution {
     const base = log.sequence
     const unchanged = once(gate.unchanged(job.frame, base))
     const outcome = this.#execute('read', job, versionOf(log), () => gate.confirmed(base), undefined)
-    return after(outcome, (done) => this.#hasRead(job, base, unchanged, done))
+    const read = after(outcome, (done) => this.#hasRead(job, base, unchanged, done))
+    return this.#init.info.isolation ? read?.catch((error) => this.#readFailed(job, error)) : read
+  }
+
+  /** A read can change threads, or lose a thread that only reads (worker/reader.ts). */
+  #readFailed(job: Job, error: unknown): void {
+    const { isOver, jobs, readAgain } = this.#init
+    const isLost = error instanceof ExecutorLost
+    if (isOver() || !(isLost || error instanceof RunAgain)) throw error
+    job.runsSince = undefined
+    if (!isLost) return readAgain(job)
+    job.endPoisonCheck?.(true)
+    jobs.answer(job, { kind: 'lost', why: error.message })
   }
 
   #hasRead(job: Job, base: number, unchanged: Gate, outcome: Outcome): void {
@@ -454,8 +469,12 @@ export class Execution {
       this.spoil()
       return this.#refuseForSpace(job)
     }
-    if ('error' in outcome)
-      return this.#threw(job, outcome.error, base, once(gate.unchanged(job.frame, base)))
+    if ('error' in outcome) {
+      this.#threw(job, outcome.error, base, once(gate.unchanged(job.frame, base)))
+      // Before the next call is given to a thread that cannot hear it.
+      if (job.cancellation.isCancelled) this.#init.executor.dropped?.()
+      return
+    }
     const { result, patches, left, hasUsedId } = outcome
     const kind = this.#kindOf(job)
     if (
@@ -615,7 +634,15 @@ export class Execution {
     job.runsSince = since
     const run = (): Outcome | Promise<Outcome> => {
       mark()
-      const ran = executor.run({ kind, method, args, isJob: isJob(job.frame), base, scope })
+      const ran = executor.run({
+        kind,
+        method,
+        args,
+        isJob: isJob(job.frame),
+        overtakes: job.overtakes,
+        base,
+        scope,
+      })
       const returned = job.frame.dropsResult ? withoutResult(ran) : ran
       mark(actor, method)
       job.costMs = services.clock.now() - since
@@ -667,13 +694,14 @@ export class Execution {
     span: RunSpan | undefined,
     outcome: Promise<Outcome>,
   ): Promise<Outcome> {
-    let failure: Failure | undefined = 'INTERRUPTED'
     try {
       const done = await outcome
-      failure = failureOf(done)
+      this.#measure(job, since, span, failureOf(done))
       return done
-    } finally {
-      this.#measure(job, since, span, failure)
+    } catch (error) {
+      if (error instanceof RunAgain) span?.end(undefined)
+      else this.#measure(job, since, span, 'INTERRUPTED')
+      throw error
     }
   }
 
@@ -834,7 +862,7 @@ export class Execution {
   }
 
   #threw(job: Job, thrown: ErrorFrame, base: number, gate: Gate): void {
-    this.spoil() // [failure-discards-object]: the method may have left its fields half changed
+    if (!job.overtakes) this.spoil() // [failure-discards-object]: the method may have left its fields half changed
     const { id, method } = job.frame
     const { jobs, entered, gate: output, services, entry } = this.#init
     const [kind, [outcome, error]] = [this.#kindOf(job), this.#outcomeOf(job, thrown)]

@@ -99,6 +99,8 @@ export interface Job {
   resumedBy?: Reply
   /** Set if it stands for the lock of a transaction. */
   lock?: Lock
+  /** It is a read that runs beside a write, although its class has `getState` (overtaking.ts). */
+  overtakes?: boolean
   /** It is a transaction between two attempts. */
   isRetrying?: boolean
   /** Set if it has begun while a disk was full. */
@@ -153,6 +155,7 @@ type Services = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
 interface JobsOwner {
   /** An object takes the calls. */
   readonly hasObject: boolean
+  readonly isComputing?: boolean
   used?(): void
 }
 
@@ -617,6 +620,7 @@ export class Jobs {
     const hasReturned = ({ runsSince, waits }: Job): boolean => runsSince === undefined && waits !== undefined
     const { waiting: saving, waitingMs: savingMs } = waitingOf(calls.filter(hasReturned), now)
     const activity = { ...waitingOf(this.waiting, now), saving, savingMs, running }
+    if (this.owner.isComputing) return { ...activity, isComputing: true }
     return this.owner.hasObject ? activity : { ...activity, isStarting: true }
   }
 

@@ -60,6 +60,7 @@ import { type Job, type Jobs, MOVING, TOO_LATE } from './jobs.ts'
 import { answerByKey, ifNoRoom } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { OutputGate, once } from './output-gate.ts'
+import { mayOvertake, Overtaking } from './overtaking.ts'
 import { answerToRerun, withFirstKey } from './reruns.ts'
 import { isSuspect, registerSuspect, workflowPoisonChecks } from './suspects.ts'
 import { endOf, isAdminCall } from './system-calls.ts'
@@ -99,6 +100,7 @@ export class LiveActor {
   /** Made on demand. */
   #knownEntered: EnteredCalls | undefined
   #knownTransactions: Transactions | undefined
+  #knownOvertaking: Overtaking | undefined
   #stage: Stage = 'starting'
   /** `taken` while work runs in a turn, or waits for the event loop. */
   #turn: 'taken' | 'free' = 'free'
@@ -131,6 +133,7 @@ export class LiveActor {
       parked: () => this.#leaveParked(),
       transact: (job) => this.#transactions.run(job),
       inTurn: (work) => this.#inTurn(work),
+      readAgain: (job) => this.#readAgain(job),
       gate: this.#gate,
       isOver: () => this.#isOver,
       returned: () => this.#returned?.(),
@@ -159,6 +162,16 @@ export class LiveActor {
       isActive: () => this.#isActive,
     })
     return this.#knownTransactions
+  }
+
+  /** Undefined unless the reads of this class overtake a long method. */
+  get #overtaking(): Overtaking | undefined {
+    if (!mayOvertake(this.#init.info)) return undefined
+    this.#knownOvertaking ??= new Overtaking(
+      this.#init.services.clock,
+      () => this.isReadable && this.executor.isComputing === true,
+    )
+    return this.#knownOvertaking
   }
 
   /** The transaction that has the actor's turn. */
@@ -316,22 +329,34 @@ export class LiveActor {
 
   /** Does the work of watches: beside the calls like a read, or in a turn [own-state-is-exclusive]. */
   forWatches(work: WatchWork): Promise<void> {
-    const parts: WatchedParts = {
-      ...this.#init,
-      mayRead: () => this.isReadable,
-      spoil: () => this.#execution.spoil(),
-    }
-    const go = (): Promise<void> =>
-      work(
+    const go = (overtakes = false): Promise<void> => {
+      const parts: WatchedParts = {
+        ...this.#init,
+        mayRead: () => this.isReadable,
+        spoil: () => this.#execution.spoil(),
+        overtakes,
+      }
+      return work(
         (feed, reading) => {
           this.#watchedRuns++
           return runWatched(parts, feed, reading).finally(() => this.#watchedRuns--)
         },
         (record) => this.log.whenDurable(record),
       )
-    if (this.branch?.isVoting) return this.branch.ended.then(go) // [reads-wait-for-outcome]
+    }
+    if (this.branch?.isVoting) return this.branch.ended.then(() => go()) // [reads-wait-for-outcome]
     if (!this.#init.info.ownState || this.#isOver) return go()
-    return new Promise((resolve, reject) => this.#takeTurn(() => go().then(resolve, reject)))
+    return new Promise((resolve, reject) => {
+      const inTurn = (): Promise<void> => go().then(resolve, reject)
+      this.#takeTurn(inTurn)
+      this.#overtaking?.add({
+        isWaiting: () => this.#between!.includes(inTurn),
+        overtake: () => {
+          this.#between = this.#between!.filter((other) => other !== inTurn)
+          go(true).then(resolve, reject)
+        },
+      })
+    })
   }
 
   #inTurn(work: () => void): void {
@@ -442,9 +467,13 @@ export class LiveActor {
   }
 
   /** Such a call may run at the same time as others: it only reads, and no fields that a write may have half changed. */
-  #runsBeside({ method, transaction }: CallFrame, alarm: AlarmEntry | undefined): boolean {
-    const { readOnly, ownState, transactions } = this.#init.info
-    return readOnly.has(method) && !ownState && !alarm && !transaction && !transactions.has(method)
+  #runsBeside(frame: CallFrame, alarm: AlarmEntry | undefined): boolean {
+    return !this.#init.info.ownState && this.#isPlainRead(frame, alarm)
+  }
+
+  #isPlainRead({ method, transaction }: CallFrame, alarm: AlarmEntry | undefined): boolean {
+    const { readOnly, transactions } = this.#init.info
+    return readOnly.has(method) && !alarm && !transaction && !transactions.has(method)
   }
 
   /**
@@ -474,8 +503,25 @@ export class LiveActor {
         this.#jobs.queue(job)
         if (job.frame.transaction) this.branch?.arrived(job)
         this.pump()
+        if (job.isQueued && this.#isPlainRead(job.frame, job.alarm))
+          this.#overtaking?.add({
+            isWaiting: () => job.isQueued && !this.#isOver,
+            overtake: () => {
+              this.#jobs.dequeue(job)
+              job.overtakes = true
+              this.#read(job)
+            },
+          })
       }
     })
+  }
+
+  #readAgain(job: Job): void {
+    job.overtakes = false
+    if (!this.#jobs.has(job)) return
+    if (job.cancellation.isCancelled) this.#jobs.answer(job, TOO_LATE)
+    else if (this.#mayBegin(job.frame)) this.#accept(job)
+    else this.#jobs.answer(job, MOVING)
   }
 
   /** A read needs a turn like any call, but waits for no write. */

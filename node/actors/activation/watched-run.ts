@@ -9,7 +9,14 @@ import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import { notFound } from '../call/call-errors.ts'
 import { ownScope } from '../call/scope.ts'
-import { type Done, ExecutorLost, type Outcome, type Version, versionOf } from '../execute/executor.ts'
+import {
+  type Done,
+  ExecutorLost,
+  type Outcome,
+  RunAgain,
+  type Version,
+  versionOf,
+} from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { listsOf } from '../task-queue/task-queue-draft.ts'
@@ -27,11 +34,12 @@ export interface WatchedParts extends LiveActorInit {
   readonly mayRead: () => boolean
   /** The method threw. */
   readonly spoil: () => void
+  readonly overtakes: boolean
 }
 
 /** Gives the feed the result on the newest state, in a turn. False if the object cannot do that any more, or at a cancellation. */
 export async function runWatched(parts: WatchedParts, feed: Feed, reading: Reading): Promise<boolean> {
-  const { entry, services, log, mayRead } = parts
+  const { entry, services, log } = parts
   const work = () => workOf(feed)
   let endPoisonCheck: EndPoisonCheck | undefined
   if (
@@ -46,7 +54,7 @@ export async function runWatched(parts: WatchedParts, feed: Feed, reading: Readi
     }
   }
   try {
-    const hasRun = await services.turns.take(() => mayRead() && run(parts, feed, reading))
+    const hasRun = await runInTurn(parts, feed, reading)
     feed.isSuspect &&= !hasRun
     return hasRun
   } catch (error) {
@@ -60,8 +68,17 @@ export async function runWatched(parts: WatchedParts, feed: Feed, reading: Readi
   }
 }
 
+async function runInTurn(parts: WatchedParts, feed: Feed, reading: Reading): Promise<boolean> {
+  try {
+    return await parts.services.turns.take(() => parts.mayRead() && run(parts, feed, reading))
+  } catch (error) {
+    if (!(error instanceof RunAgain)) throw error
+    return !parts.overtakes && runInTurn(parts, feed, reading) // The next pass waits for its turn again.
+  }
+}
+
 function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promise<boolean> {
-  const { entry, info, executor, log, services, spoil } = parts
+  const { entry, info, executor, log, services, spoil, overtakes } = parts
   const { clock, mesh } = services
   const { method, args, trace } = feed
   const asOf = stateFor(parts, reading.cut)
@@ -86,7 +103,7 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
   const take = (outcome: Outcome): true => {
     const error = 'error' in outcome ? outcome.error : errorOfTaking(parts, feed, outcome, base, asOf)
     if (error !== undefined) feed.threw(error, base.sequence, asOf.committed)
-    if ('error' in outcome) spoil() // [failure-discards-object]: it may have left fields half changed
+    if ('error' in outcome && !overtakes) spoil() // [failure-discards-object]: it may have left fields half changed
     feed.ranMs = reading.isDetached ? reading.end() : clock.now() - since
     span?.end(error && errorType(error))
     if (!methodRan.hasSubscribers) return true
@@ -105,7 +122,15 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
   }
   mark()
   reading.begin()
-  const outcome = executor.run({ kind: 'watch', method, args, base, scope, detach: reading.detach })
+  const outcome = executor.run({
+    kind: 'watch',
+    method,
+    args,
+    base,
+    scope,
+    overtakes,
+    detach: reading.detach,
+  })
   mark(entry.key, method)
   if (!(outcome instanceof Promise)) return take(outcome)
   base.copy.hold() // The result may have parts of it.

@@ -50,6 +50,8 @@ export interface Invocation {
   readonly scope: CallScopeInit
   /** For a watch: called if its method returns a promise. */
   readonly detach?: (() => void) | undefined
+  /** A read or a watch that must not use the object, although its class has `getState` (activation/overtaking.ts). */
+  readonly overtakes?: boolean | undefined
 }
 
 /** The result of a method, and its change of the state. `left`: it called other actors, or asked for a checkpoint. */
@@ -79,8 +81,15 @@ export interface Executor {
   begin(version: Version, isInitial: boolean): Promise<void>
   /** Replaces the object by a new one with this state [failure-discards-object]. Rejects like the opening and `begin`. */
   renew(version: Version): Promise<void>
-  /** Returns at once if the method returns no promise. Throws or rejects only with ExecutorLost. */
+  /** Its thread is busy with code that has run for a while. */
+  readonly isComputing?: boolean
+  /**
+   * Returns at once if the method returns no promise. Throws or rejects only with ExecutorLost, or for a read or a watch with
+   * RunAgain. Such a run can also be lost alone, with the thread in which it ran.
+   */
   run(work: Invocation): Outcome | Promise<Outcome>
+  /** A write has ignored its cancellation, and its end is recorded. If it still computes, the executor is lost. */
+  dropped?(): void
   /** A record has changed the state. */
   changed(version: Version, patches: Uint8Array): void
   /** A record was made, or the object is about to end. Only the mesh's own classes are notified (reserved.ts). */
@@ -100,8 +109,11 @@ export interface ExecutorInit {
   readonly origin?: Origin
   /** Aborted if the executor is no longer needed, whatever it is doing. */
   readonly signal: AbortSignal | undefined
-  /** The executor was lost [executor-fails-alone], perhaps before it was opened. Never called after `end`. */
-  readonly lost: (executor: Executor, cause: string) => void
+  /**
+   * The executor was lost [executor-fails-alone], perhaps before it was opened. Never called after `end`. `wasCancelled`: it
+   * was ended to stop cancelled work, which is no failure.
+   */
+  readonly lost: (executor: Executor, cause: string, wasCancelled: boolean) => void
   /** Reports an error of the object's code that nobody has caught, perhaps long after its end (stray-errors.ts). */
   readonly strayed: (error: unknown) => void
 }
@@ -112,6 +124,11 @@ export type OpenExecutor = (init: ExecutorInit) => Promise<Executor>
 /** The executor failed, and its unfinished work is discarded. Used only inside the host. */
 export class ExecutorLost extends Error {
   override name = 'ExecutorLost'
+}
+
+/** A read or a watch has to be issued again, on the newest state. Used only inside the host. */
+export class RunAgain extends Error {
+  override name = 'RunAgain'
 }
 
 /** Twice the default time-out of a call, because a start may call other actors that are being restored. */

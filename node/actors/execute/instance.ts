@@ -30,7 +30,7 @@ export function makeInstance(info: TypeInfo, context: ActorContext, make: () => 
     throw new StateError(`the state of ${info.name} starts as ${String(initial)}, but must be an object`)
   }
   refuseAliases(info.name, actor, initial)
-  Object.defineProperty(actor, 'state', STATE)
+  withState(actor)
   for (const method of info.transactions) guard(actor, method)
   return { actor, initial: () => encode(initial, checkUser(initial, 'state', 0, true)) }
 }
@@ -91,6 +91,8 @@ const STATE = {
     draft.state = draft.adopt?.(value) ?? value
   },
 }
+
+export const withState = (actor: AnyActor): AnyActor => Object.defineProperty(actor, 'state', STATE)
 
 /** The signal of the running call, for `this.context.signal`. */
 export function signalOf(context: ActorContext): AbortSignal {

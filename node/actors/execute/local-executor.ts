@@ -47,6 +47,8 @@ export interface ExecutorLimits {
 
 export interface LocalExecutorInit extends Omit<ExecutorInit, 'lost' | 'signal'> {
   readonly limits: ExecutorLimits
+  /** Replaces the constructor. */
+  readonly instance?: Instance | undefined
 }
 
 type Methods = Readonly<Record<string, ((...args: unknown[]) => unknown) | undefined>>
@@ -74,7 +76,7 @@ export class LocalExecutor implements Executor {
     this.#args = init.init
     this.#limits = init.limits
     this.#strayed = init.strayed
-    const { actor, initial } = this.#asStart(() => this.#make(this.#context), init.origin)
+    const { actor, initial } = init.instance ?? this.#asStart(() => this.#make(this.#context), init.origin)
     this.#instance = actor
     this.initial = kept(this.#asStart(initial, init.origin)) // runs getState
   }

@@ -39,13 +39,16 @@ export function isolationOf(name: string, type: ActorClass, input: ActorOptions)
     )
   if (input.isolation !== 'worker') checkNames(input.isolation, fields, `${name}.options.isolation`)
   const { worker, unresponsiveMs, memoryMb } = given
-  return { module: worker === undefined ? moduleOf(type) : String(worker), unresponsiveMs, memoryMb }
+  const [named, known] = [worker && String(worker), moduleOf(type)]
+  // The module that a base class names need not export its subclasses.
+  const module = Object.hasOwn(type, 'options') ? (named ?? known) : (known ?? named)
+  return { module, unresponsiveMs, memoryMb }
 }
 
 /** Throws BadInputError for a class that no worker could load. */
 export function checkModule(name: string, isolation: Isolation | undefined): void {
   if (isolation !== undefined && isolation.module === undefined)
     throw new BadInputError(
-      `${name} runs in a worker, which must load the class from a module, but no module is known: set options.isolation to { worker: new URL('./its-module.js', import.meta.url) }`,
+      `${name} runs in a worker, which must load the class from a module, but the mesh has only the class. Export it from a module that starts no node, and there write isolation: { worker: import.meta.url }`,
     )
 }

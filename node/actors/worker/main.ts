@@ -45,7 +45,7 @@ function ask(syncRequest: SyncRequest): AnswerTo {
 async function load(module: string): Promise<Pick<WorkerSideInit, 'classes'> & OpenServices> {
   try {
     const app = await importApp(module, 'index-in-worker')
-    return { classes: app.actors, ...(await openServices(app.services)) }
+    return { classes: app.actors, ...(await openServices(start.isReader ? undefined : app.services)) }
   } catch (error) {
     throw new UnfitState(`${module} can't be loaded in a worker: ${textOf(error)}`)
   }

@@ -26,6 +26,8 @@ export interface WorkerStart {
   /** Encoded arguments of the constructor. */
   readonly init: Uint8Array
   readonly maxBytes: number
+  /** The thread runs only reads and watches, beside the actor's own thread (reader.ts). */
+  readonly isReader: boolean
   /** Shared memory: the worker counts up in it while its event loop runs. */
   readonly beats: Int32Array
   /** Undefined if the class sets no `unresponsiveMs`. */
@@ -60,6 +62,8 @@ export type ToWorker =
       readonly chain: readonly ActorKey[]
       readonly hasTaskQueue: boolean
       readonly place: FlowScope['place'] | undefined
+      /** Undefined if no other run is in its way. */
+      readonly claim: Claim | undefined
     } & Pick<Invocation, 'kind' | 'method' | 'args' | 'closure'>)
   | { readonly t: 'cancel'; readonly run: number }
   | {
@@ -130,8 +134,10 @@ export type FromWorker =
   | { readonly t: 'broken'; readonly error: ErrorFrame }
   /** Nobody has caught an error in the thread. */
   | { readonly t: 'strayed'; readonly error: ErrorFrame }
-  /** A watched method has returned a promise. */
+  /** A read or a watched method has returned a promise. */
   | { readonly t: 'detach'; readonly run: number }
+  /** [reader-never-guesses] */
+  | { readonly t: 'needsObject'; readonly run: number }
   | { readonly t: 'done'; readonly run: number; readonly outcome: Outcome }
   | ({ readonly t: 'call' | 'send' | 'watch' } & Calling)
   | ({ readonly t: 'history' } & Calling)
@@ -167,6 +173,16 @@ export type FromWorker =
   | { readonly t: 'close'; readonly call: number }
   | { readonly t: 'abort'; readonly call: number }
   | { readonly t: 'ask'; readonly syncRequest: SyncRequest }
+
+/** Shared memory, by which the peer's thread can take a run back from a worker that is too busy to hear messages. */
+export type Claim = Int32Array
+
+export const newClaim = (): Claim => new Int32Array(new SharedArrayBuffer(4))
+
+/** True for the first of the two threads that calls it. */
+export const takeClaim = (claim: Claim): boolean => Atomics.exchange(claim, 0, 1) === 0
+
+export const isClaimed = (claim: Claim): boolean => Atomics.load(claim, 0) === 1
 
 /** A copy in a buffer of its own, to be transferred. Cloning a view would copy the whole buffer behind it. */
 export const own = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Array(bytes)

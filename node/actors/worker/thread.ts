@@ -24,6 +24,8 @@ export interface ThreadInit {
 
 export interface Thread {
   post(message: ToWorker, buffers: ArrayBuffer[]): void
+  /** For how many milliseconds in all the thread's event loop was not waiting for events. Answers also while it is blocked. */
+  busyMs(): number
   /** Nothing is heard of the thread any more. It ends at once, whatever it is doing, unless it has services to close. */
   end(): void
 }
@@ -94,6 +96,7 @@ export const startWorkers =
     )
     return {
       post: (message, buffers) => line.port1.postMessage(message, buffers),
+      busyMs: () => worker.performance.eventLoopUtilization().active,
       end: () => {
         watchdog?.stop()
         line.port1.close()

@@ -10,6 +10,7 @@ import { outside } from '../../api/running-call.ts'
 import type { Services } from '../../api/services.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { afterCheckpoint } from '../call/keys.ts'
+import { currentScope } from '../call/scope.ts'
 import { Context } from '../execute/context.ts'
 import type { Invocation, Outcome, Version } from '../execute/executor.ts'
 import { LocalExecutor } from '../execute/local-executor.ts'
@@ -18,8 +19,9 @@ import { UnfitState } from '../execute/migration.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import { ActorTypes } from '../type/known-types.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { moved, own, type ToWorker } from './messages.ts'
+import { moved, own, type ToWorker, takeClaim } from './messages.ts'
 import { type Line, PeerProxy } from './peer-proxy.ts'
+import { readingObject } from './reading-object.ts'
 import type { WorkerSideStart } from './thread.ts'
 
 export interface WorkerSideInit extends Line {
@@ -46,15 +48,29 @@ export class WorkerSide {
   /** About the size of the newest state. */
   #bytes = 0
   #fields: readonly string[] = []
+  readonly #isReader: boolean
+  /** In a reader: the `chain` of each run that has needed more than the state [reader-never-guesses]. */
+  readonly #declined = new WeakSet<readonly ActorKey[]>()
+  /** In a reader of a class with `getState`: an object that has the newest state, and runs nothing. */
+  #spare: LocalExecutor | undefined
+  readonly #makeExecutor: () => LocalExecutor
 
   /** Throws the constructor's error, or UnfitState if the module does not have the class. */
   constructor({ start, classes, services, module, post, ask, clock }: WorkerSideInit) {
     this.#post = post
+    this.#isReader = start.isReader
     const types = new ActorTypes(classes)
     const info = findClass(types, start.type, module)
     this.#info = info
     this.#peer = new PeerProxy({ types, info, post, ask, clock })
     const { actor, kv, index, states, changes, makeRef, present } = this.#peer
+    const needsObject = (): never => {
+      const chain = currentScope()?.chain
+      if (chain !== undefined) this.#declined.add(chain)
+      throw new TypeError(
+        `the second thread of ${start.context.key}, which answers reads, has only its state`,
+      )
+    }
     const context = new Context(start.context, {
       actor: actor as ActorContext['actor'],
       kv,
@@ -62,11 +78,16 @@ export class WorkerSide {
       states,
       changes,
       present,
-      services,
+      get services() {
+        return start.isReader ? needsObject() : services
+      },
     })
     const { maxBytes, init } = start
     const strayed = (error: unknown): void => post({ t: 'strayed', error: toFrame(error) }, [])
-    this.#executor = new LocalExecutor({ info, context, init, strayed, limits: { maxBytes, makeRef, clock } })
+    const instance = start.isReader && !info.ownState ? readingObject(info, context, needsObject) : undefined
+    const limits = { maxBytes, makeRef, clock }
+    this.#makeExecutor = () => new LocalExecutor({ info, context, init, strayed, instance, limits })
+    this.#executor = this.#makeExecutor()
   }
 
   get initial(): Uint8Array {
@@ -85,6 +106,7 @@ export class WorkerSide {
       case 'changed':
         return this.#changed(message)
       case 'run':
+        if (message.claim !== undefined && !takeClaim(message.claim)) return
         return this.#run(message)
       case 'cancel':
         this.#cancellations.get(message.run)?.cancel()
@@ -101,6 +123,7 @@ export class WorkerSide {
     this.#pieces = undefined
     this.#copies = new StateCopies(state)
     this.#fields = fields
+    this.#spare = this.#executor
     this.#take(this.#executor.begin(this.#version(), isInitial))
   }
 
@@ -114,6 +137,7 @@ export class WorkerSide {
   #changed(change: ToWorker & { readonly t: 'changed' }): void {
     this.#copies.apply(change.patches, this.#peer.makeRef, change.bytes)
     this.#bytes = change.bytes
+    this.#spare = undefined
     this.#executor.changed(this.#version())
   }
 
@@ -143,7 +167,7 @@ export class WorkerSide {
       method,
       args,
       closure,
-      detach: kind === 'watch' ? () => this.#post({ t: 'detach', run }, []) : undefined,
+      detach: kind === 'watch' || kind === 'read' ? () => this.#post({ t: 'detach', run }, []) : undefined,
       base: this.#version(),
       // The peer's thread makes the calls of this run, and knows their low-water marks and time limits.
       scope: {
@@ -164,10 +188,34 @@ export class WorkerSide {
         flow: place && this.#peer.flow(run, place, cancellation),
       },
     }
-    new Promise<Outcome>((resolve) => resolve(outside(() => this.#executor.run(work)))).then(
-      (outcome) => this.#done(run, kind === 'watch' ? this.#encoded(method, outcome) : outcome),
+    const execute = () => (this.#isReader ? this.#read(work) : this.#executor.run(work))
+    new Promise<Outcome | undefined>((resolve) => resolve(outside(execute))).then(
+      (outcome) => this.#done(run, outcome && kind === 'watch' ? this.#encoded(method, outcome) : outcome),
       (error: unknown) => this.#done(run, { error: toFrame(error) }),
     )
+  }
+
+  /** Runs a read in a reader. Undefined if only the actor's own object can answer it [reader-never-guesses]. */
+  async #read(work: Invocation): Promise<Outcome | undefined> {
+    const { ownState } = this.#info
+    const outcome = await (ownState ? this.#readFields(work) : this.#executor.run(work))
+    const mayLackPrivate = !ownState && 'error' in outcome && outcome.error.name === 'TypeError'
+    return mayLackPrivate || this.#declined.has(work.scope.chain) ? undefined : outcome
+  }
+
+  /** Each read has an object to itself [own-state-is-exclusive]. */
+  async #readFields(work: Invocation): Promise<Outcome> {
+    const [spare, copy] = [this.#spare, work.base.copy.hold()]
+    this.#spare = undefined
+    try {
+      const executor = spare ?? this.#makeExecutor()
+      if (spare === undefined) await executor.begin(work.base, false)
+      const outcome = await executor.run(work)
+      if ('result' in outcome && copy === this.#copies.newest) this.#spare = executor
+      return outcome
+    } finally {
+      copy.letGo()
+    }
   }
 
   /** A value cannot leave this thread as it is. */
@@ -181,9 +229,10 @@ export class WorkerSide {
     }
   }
 
-  #done(run: number, outcome: Outcome): void {
+  #done(run: number, outcome: Outcome | undefined): void {
     // The closures of a workflow outlast its method, until the host cancels the run.
     if (!this.#workflows.has(run)) this.#cancellations.delete(run)
+    if (outcome === undefined) return this.#post({ t: 'needsObject', run }, [])
     if ('error' in outcome) return this.#post({ t: 'done', run, outcome }, [])
     const result = own(outcome.result)
     const patches = outcome.patches && own(outcome.patches)

@@ -10,6 +10,7 @@ const MAX_NAMED = 3
 const IN_ACTOR =
   "Give its class the option isolation: 'worker', or split the work with awaits of setImmediate"
 const IN_APP = 'Move long work to a worker thread, or split it with awaits of setImmediate'
+const IN_EITHER = `If it is the method, give its class the option isolation: 'worker'. Otherwise: ${IN_APP}`
 const IN_MESH =
   'Check that the machine has free memory and processor time. If it has, please report this as a bug'
 const OUTSIDE = 'code outside actors (the app, a garbage collection, or a pause of the whole process)'
@@ -40,14 +41,14 @@ function causeOf({ ms, longest }: Block, awaiting: readonly string[]): readonly 
   if (longest.ms < ms / 2 && hadAwaited !== true)
     return [
       `many pieces of work in a row${method === undefined ? '' : `, the longest in ${method}`}`,
-      'Make fewer calls at a time, or add peers',
+      `Make fewer calls at a time, or add peers${method === undefined ? '' : ". A class that computes can have the option isolation: 'worker'"}`,
     ]
   if (ownWork !== undefined)
     return [`the mesh's own ${ownWork}, or a pause of the process during it`, IN_MESH]
   if (method !== undefined && !hadAwaited) return [method, IN_ACTOR]
   const methods = method === undefined ? [...new Set(awaiting)].slice(0, MAX_NAMED) : [method]
   if (methods.length === 0) return [OUTSIDE, IN_APP]
-  return [`${methods.join(' or ')} after an await, or by ${OUTSIDE}`, IN_APP]
+  return [`${methods.join(' or ')} after an await, or by ${OUTSIDE}`, IN_EITHER]
 }
 
 const seconds = (ms: number): string => `${Number((ms / 1000).toFixed(1))} s`

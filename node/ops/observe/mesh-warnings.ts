@@ -104,7 +104,7 @@ const busyPeers = (driver: MeshDriver): readonly Warning[] =>
     .map(({ peer, description: { name } }) => ({
       key: `busy ${peer}`,
       code: 'PEER_BUSY',
-      text: `${name} is busy or frozen: its process is there, but does not answer. Calls to its actors wait, and the actors move after ${roughly(driver.settings.busyTimeoutMs)} of silence. When it continues, its own log names the cause`,
+      text: `${name} is busy or frozen: its process is there, but does not answer. Calls to its actors wait, and the actors move after ${roughly(driver.settings.busyTimeoutMs)} of silence. When it continues, its own log names the cause. If that is a method, its class needs the option isolation: 'worker'`,
       over: `${name} is not busy any more`,
       afterMs: 0,
     }))
