@@ -264,3 +264,72 @@ test('[change-fits-indexes]: a thread does not keep a change that an index has r
   expect([await code(add('b', 't')), await code(add('b', {}))]).toEqual(['TAKEN', 'BAD_INPUT'])
   expect(await others(at, 'b')).toEqual(['u'])
 })
+
+/** A method of `Computing` goes on only when a test lets it, so its thread can be blocked meanwhile. */
+async function computation(seed: number) {
+  const rounds: (() => void)[] = []
+  const hooks: string[] = []
+  class Computing extends Actor<{ step: number }> {
+    static readonly actorName = 'Ledger'
+    static readonly options = { isolation: SIM_ISOLATION, readOnly: ['step'] }
+    override state = { step: 0 }
+    protected override onDeactivate(): void {
+      hooks.push('onDeactivate')
+    }
+    add(): void {}
+    async train(steps: number): Promise<number> {
+      while (this.state.step < steps) {
+        this.state.step++
+        await new Promise<void>((resolve) => rounds.push(resolve))
+        await this.checkpoint()
+      }
+      return this.state.step
+    }
+    step(): number {
+      return this.state.step
+    }
+  }
+  const at = await meshOf(3, { seed, types: [Computing] })
+  const [caller, host, other] = at.ids as [PeerId, PeerId, PeerId]
+  await at.place('a', host, '')
+  hooks.length = 0
+  const training = at.send(caller, 'a', 'train', [3], 600_000)
+  /** Resolves with the function that ends the next round. */
+  const compute = async (ms: number): Promise<() => void> => {
+    await at.mesh.until('a round has begun', () => rounds.length > 0, 60_000)
+    at.threads.get(at.owner('a'))!.block(ms)
+    return rounds.shift()!
+  }
+  const read = (): Promise<unknown> => at.mesh.await(at.send(caller, 'a', 'step', [], 2000))
+  return { at, host, other, training, compute, read, hooks }
+}
+
+test('[reader-has-same-state]: reads follow the checkpoints of a blocked thread, also at its next host, and the reader ends', async () => {
+  const { at, host, training, compute, read } = await computation(1)
+  for (const step of [0, 1]) {
+    const endRound = await compute(5000)
+    expect(await read()).toBe(step)
+    await at.mesh.clock.run(5000)
+    endRound()
+  }
+  await compute(5000)
+  at.mesh.kill(host)
+  const endRound = await compute(5000)
+  expect(await read()).toBe(2)
+  const threads = at.threads.get(at.owner('a'))!
+  expect(threads.size).toBe(2)
+  endRound()
+  expect(await at.mesh.await(training)).toBe(3)
+  await at.mesh.until('the reader has ended', () => threads.size === 1, 15_000)
+})
+
+test('a call that moves at a checkpoint leaves its thread free for onDeactivate', async () => {
+  const { at, host, other, compute, hooks } = await computation(2)
+  const endRound = await compute(1500)
+  await at.mesh.clock.run(1000)
+  const moved = at.move('a', other)
+  await at.mesh.clock.run(500)
+  endRound()
+  await moved
+  expect([hooks, at.threads.get(host)!.size]).toEqual([['onDeactivate'], 0])
+})

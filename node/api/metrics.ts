@@ -96,9 +96,15 @@ export interface BusyActor extends ActorName {
   readonly saving: number
   /**
    * The call that has run longest; missing if none runs. `awaits`: the actor (`type/name`) whose answer it waits for.
-   * The `method` is `#lock` if a transaction holds the actor, and no method runs.
+   * The `method` is `#lock` if a transaction holds the actor, and no method runs. The rest is as in `CallsNow`.
    */
-  readonly running?: { readonly method: string; readonly forMs: number; readonly awaits?: string }
+  readonly running?: {
+    readonly method: string
+    readonly forMs: number
+    readonly awaits?: string
+    readonly isComputing?: true
+    readonly checkpoints?: { readonly count: number; readonly agoMs: number }
+  }
   /** It is being loaded: nothing runs before that has worked. */
   readonly isStarting?: true
 }

@@ -591,8 +591,7 @@ export class Activation {
     if (reason === 'passivated') live.taskQueue.sleep()
     else await live.drain()
     const { changed } = log
-    // A thread that computes for an interrupted call would not get to the hook.
-    if (!live.isSpoiled && !live.executor.isComputing && !signal.aborted && !log.taskQueue.prepared)
+    if (!live.isSpoiled && !live.isBlocked && !signal.aborted && !log.taskQueue.prepared)
       await live
         .runHook({ name: 'onDeactivate', argument: reason }, { signal, goesOn: () => !signal.aborted })
         .catch((error: unknown) => {

@@ -15,8 +15,6 @@ export interface Activity {
   readonly running: readonly Running[]
   /** The actor has no object yet, or its object is being replaced. */
   readonly isStarting?: true
-  /** The actor's own thread is busy, so its long call does not merely wait. */
-  readonly isComputing?: true
 }
 
 export interface Running {
@@ -24,6 +22,10 @@ export interface Running {
   readonly forMs: number
   /** The actor whose answer the method waits for, if it waits for nothing else. */
   readonly awaits?: ActorKey
+  /** It does not hang: its thread is busy, or it has lately made a checkpoint or waited for a computation. */
+  readonly isComputing?: true
+  /** How many checkpoints its call has made, and how many milliseconds ago the last one. */
+  readonly checkpoints?: { readonly count: number; readonly agoMs: number }
   /** Set if it is no method, but the lock of a transaction. */
   readonly lock?: Lock
 }

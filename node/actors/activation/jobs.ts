@@ -612,26 +612,44 @@ export class Jobs {
     const calls = this.#calls()
     if (calls.length === 0) return undefined
     const now = this.#clock.now()
-    const running = this.running().map(({ frame, runsSince = now, waits, lock }): Running => {
+    const running = this.running().map((job): Running => {
+      const { frame, runsSince = now, waits, lock } = job
       if (lock) return { method: frame.method, forMs: now - runsSince, lock }
       const awaits = waits?.calls?.[0]?.actor
-      return { method: frame.method, forMs: now - runsSince, ...(awaits && { awaits }) }
+      return {
+        method: frame.method,
+        forMs: now - runsSince,
+        ...(awaits && { awaits }),
+        ...this.#progressOf(job, now),
+      }
     })
     const hasReturned = ({ runsSince, waits }: Job): boolean => runsSince === undefined && waits !== undefined
     const { waiting: saving, waitingMs: savingMs } = waitingOf(calls.filter(hasReturned), now)
     const activity = { ...waitingOf(this.waiting, now), saving, savingMs, running }
-    if (this.owner.isComputing) return { ...activity, isComputing: true }
     return this.owner.hasObject ? activity : { ...activity, isStarting: true }
+  }
+
+  #progressOf(job: Job, now: number): Pick<Running, 'isComputing' | 'checkpoints'> {
+    const { checkpoints: count, checkpointedAt = now } = job
+    // A method in a thread may also hang in an await.
+    const isComputing = isComputation({ ...job, isInThread: this.owner.isComputing === true }, now)
+    return {
+      ...(isComputing && { isComputing }),
+      ...(count !== undefined && { checkpoints: { count, agoMs: now - checkpointedAt } }),
+    }
   }
 
   /** The running calls, the longest first. */
   runs(): readonly RunDetails[] {
     const now = this.#clock.now()
     return this.running()
-      .map(({ frame: { method, chain, id }, runsSince = now, waits, lock }): RunDetails => {
+      .map((job): RunDetails => {
+        const { frame, runsSince = now, waits, lock } = job
+        const { method, chain, id } = frame
         const caller = actorOfCaller(id.caller)?.actor ?? peerOfBoot(id.caller as BootId)
         const run = { method, forMs: now - runsSince, by: chain.at(-1) ?? caller }
-        if (lock === undefined) return { ...run, waitsFor: waits?.actors ?? [] }
+        if (lock === undefined)
+          return { ...run, waitsFor: waits?.actors ?? [], ...this.#progressOf(job, now) }
         return { ...run, by: lock.root ? run.by : caller, waitsFor: lock.primary ? [lock.primary] : [], lock }
       })
       .sort((a, b) => b.forMs - a.forMs)

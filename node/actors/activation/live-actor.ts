@@ -92,6 +92,8 @@ export class LiveActor {
   readonly taskQueue: TaskQueueRunner
   /** Undefined until the actor has a workflow. */
   workflows: WorkflowRuns | undefined
+  /** Its thread computes for a call that was given up, and would not get to `onDeactivate`. */
+  isBlocked = false
   readonly #init: LiveActorInit
   readonly #jobs: Jobs
   readonly #gate: OutputGate
@@ -169,7 +171,7 @@ export class LiveActor {
     if (!mayOvertake(this.#init.info)) return undefined
     this.#knownOvertaking ??= new Overtaking(
       this.#init.services.clock,
-      () => this.isReadable && this.executor.isComputing === true,
+      () => this.isReadable && (this.executor.isComputing || this.#jobs.turn?.checkpoints !== undefined),
     )
     return this.#knownOvertaking
   }
@@ -422,6 +424,7 @@ export class LiveActor {
   giveUp(answer: Answer, begun: Answer, isLost = false): void {
     if (this.#isOver) return
     this.#advance('discarded')
+    this.isBlocked = this.executor.isComputing === true && !this.#jobs.turn?.isParked
     if (this.#execution.running > 0) this.#execution.spoil()
     this.workflows?.stop(isLost)
     this.taskQueue.stop()

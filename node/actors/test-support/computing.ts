@@ -29,11 +29,12 @@ export class Trainer extends Actor<{ step: number }> {
     this.name = 'from onActivate'
     this.#secret = 'from onActivate'
   }
-  /** One step for each file. */
+  /** One step and one checkpoint for each file. */
   async train(files: readonly string[]): Promise<number> {
     for (const file of files) {
       this.state.step++
       computeUntil(file)
+      await this.checkpoint()
     }
     return this.state.step
   }
@@ -44,9 +45,7 @@ export class Trainer extends Actor<{ step: number }> {
     this.workflows.start('work', this._work, file)
   }
   async _work(flow: Workflow, file: string): Promise<void> {
-    await flow
-      .step('compute', () => computeUntil(file), { timeoutMs: 500, attempts: 1 })
-      .catch(() => {})
+    await flow.step('compute', () => computeUntil(file), { timeoutMs: 500, attempts: 1 }).catch(() => {})
     await flow.turn('count', () => this.state.step++)
   }
 
@@ -98,6 +97,7 @@ export class FieldsTrainer extends Actor implements OwnState<{ step: number }> {
     for (const file of files) {
       this.#step++
       computeUntil(file)
+      await this.checkpoint()
     }
     return this.#step
   }

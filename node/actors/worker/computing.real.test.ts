@@ -12,9 +12,11 @@ import { FieldsTrainer, Trainer } from '../test-support/computing.ts'
 
 let node: MeshNode
 let dir: string
+const warnings: string[] = []
 beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), 'computing-'))
   node = await createNode({ dataDir: join(dir, 'data'), actors: { Trainer, FieldsTrainer } })
+  node.on('warning', (warning) => warnings.push(JSON.stringify(warning)))
 })
 afterAll(async () => {
   await node[CLOSE]()
@@ -38,8 +40,8 @@ test.concurrent.each([Trainer, FieldsTrainer])(
   async (type) => {
     const actor = node.actor(type as typeof Trainer, 'read').with(PATIENT)
     await actor.add()
-    const step = newStep()
-    const training = actor.train([step.file])
+    const [step, next] = [newStep(), newStep()]
+    const training = actor.train([step.file, next.file])
     const early = actor.step()
     await step.begun()
     expect(await early).toBe(1)
@@ -51,7 +53,12 @@ test.concurrent.each([Trainer, FieldsTrainer])(
       step.end()
     }
     expect(seen).toEqual([1, 2])
-    expect(await training).toBe(2)
+    await next.begun()
+    expect(await actor.step()).toBe(2)
+    const { calls } = await node.explainActor(type.name, 'read')
+    expect(calls?.running[0]).toMatchObject({ method: 'train', isComputing: true, checkpoints: { count: 1 } })
+    next.end()
+    expect(await training).toBe(3)
   },
 )
 
@@ -89,6 +96,7 @@ test.concurrent('[reader-fails-alone]: a read that exits, or is cancelled in an 
   abort.abort()
   await expect(spinning).rejects.toMatchObject({ code: 'CALL_CANCELLED' })
   expect(await actor.step()).toBe(0)
+  expect(warnings.filter((text) => text.includes('Trainer.train has been running'))).toEqual([])
   step.end()
   expect(await training).toBe(1)
 })
@@ -102,12 +110,16 @@ test.concurrent.each(['a cancellation', 'a time-out', 'a cancelled read'])(
     const [step, abort] = [newStep(), new AbortController()]
     const limited = actor.with(how === 'a time-out' ? { timeoutMs: 2000 } : { signal: abort.signal })
     const isRead = how === 'a cancelled read'
-    const ended = (isRead ? limited.spin(step.file) : limited.train([step.file])).catch(({ code }) => code)
+    const first = newStep()
+    first.end()
+    const ended = (isRead ? limited.spin(step.file) : limited.train([first.file, step.file])).catch(
+      ({ code }) => code,
+    )
     await step.begun()
     const queued = (isRead ? actor : actor.with({ maxRetries: 0 })).add()
     abort.abort()
     expect(await ended).toBe(how === 'a time-out' ? 'CALL_TIMEOUT' : 'CALL_CANCELLED')
-    expect(await queued).toBe(2)
+    expect(await queued).toBe(isRead ? 2 : 3)
     expect(await actor.thread()).not.toBe(thread)
   },
 )

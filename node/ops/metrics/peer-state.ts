@@ -146,7 +146,8 @@ function callsByType(runtime: Pick<Runtime, 'activity'>): ReadonlyMap<string, Ty
     const calls = types.get(type) ?? { waiting: 0, waitingMs: 0, runningMs: 0 }
     calls.waiting += waiting
     calls.waitingMs = Math.max(calls.waitingMs, waitingMs)
-    calls.runningMs = Math.max(calls.runningMs, ...running.map(({ forMs }) => forMs))
+    for (const { forMs, isComputing } of running)
+      if (!isComputing) calls.runningMs = Math.max(calls.runningMs, forMs)
     types.set(type, calls)
   }
   return types

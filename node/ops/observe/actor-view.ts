@@ -64,6 +64,8 @@ const readLook = object<ActivityDetails>({
       by: caller,
       waitsFor: list(key, 1000),
       lock: optional(lock),
+      isComputing: optional(oneOf(true)),
+      checkpoints: optional(object({ count: number, agoMs: number })),
     }),
     10_000,
   ),

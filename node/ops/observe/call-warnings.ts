@@ -65,7 +65,8 @@ export class CallWarnings {
     const held = activity.running.find(({ lock, forMs }) => lock && forMs > LONG_MS)
     if (held?.lock !== undefined) return locked(actor, held.lock, held.forMs)
     const [longest] = runsOf([actor, activity]).sort((a, b) => b.forMs - a.forMs)
-    if (longest !== undefined && this.#usual.isTooLong(longest)) return this.#tooLong(longest, waiting)
+    if (longest !== undefined && !longest.isComputing && this.#usual.isTooLong(longest))
+      return this.#tooLong(longest, waiting)
     if (isStarting === true && waitingMs > READY_MS) {
       const problem = this.#actors.problemOf(actor) || 'its constructor or onActivate has not returned'
       return notReady(actor, waiting, waitingMs, problem)

@@ -94,6 +94,16 @@ test('the last actor of a chain has the cause, and the advice is about that one'
   ])
 })
 
+test('a computation is told with its last checkpoint, and not as a hang', () => {
+  const progress = { isComputing: true, checkpoints: { count: 17, agoMs: 4000 } } as const
+  const running = [{ method: 'train', forMs: 12_000, by: 'two', waitsFor: [], ...progress }]
+  const { sentences, advice } = explain(known([seen('a', { calls: { ...IDLE, running } })]))
+  expect(sentences[0]).toBe(
+    'Cart/a is busy: train has been running for 12 s, called by two. It has made 17 checkpoints, the last 4 s ago.',
+  )
+  expect(advice).toEqual([expect.stringContaining('train is a computation')])
+})
+
 test('a prepared actor names its transaction and its primary, and the advice is about that one', () => {
   const lock = { root: 'Cart/b.merge', primary: 'Cart/b' }
   const running = [{ method: '#lock', forMs: 12_000, by: 'Cart/b', waitsFor: ['Cart/b'], lock }]

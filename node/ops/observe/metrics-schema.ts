@@ -31,6 +31,8 @@ const run = object<NonNullable<BusyActor['running']>>({
   method: name,
   forMs: number,
   awaits: optional(name),
+  isComputing: optional(oneOf(true)),
+  checkpoints: optional(object({ count: number, agoMs: number })),
 })
 const actor = object<BusyActor>({
   type: name,

@@ -20,6 +20,7 @@ export interface LongRun {
   readonly method: string
   readonly forMs: number
   readonly awaits?: ActorKey
+  readonly isComputing?: true
 }
 
 export class UsualTimes {

@@ -149,8 +149,9 @@ export function workingActors({ metrics }) {
       const forMs = Math.max(running?.forMs ?? 0, waiting > 0 ? waitingMs : 0)
       const run = running?.method === '#lock' ? 'locked by a transaction' : `running ${running?.method}()`
       const work = isStarting ? 'starting' : running ? run : 'busy'
+      const saved = running?.checkpoints ? `, last checkpoint ${duration(running.checkpoints.agoMs)} ago` : ''
       const behind = waiting > 0 ? `, with ${plural(waiting, 'call')} in line` : ''
-      return { type, name, forMs, cause: `${work} for ${duration(running?.forMs ?? forMs)}${behind}` }
+      return { type, name, forMs, cause: `${work} for ${duration(running?.forMs ?? forMs)}${saved}${behind}` }
     })
   return working.filter(({ forMs }) => forMs >= LONG_MS).sort((a, b) => b.forMs - a.forMs)
 }
