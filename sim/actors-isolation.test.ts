@@ -291,7 +291,9 @@ async function computation(seed: number) {
   }
   const at = await meshOf(3, { seed, types: [Computing] })
   const [caller, host, other] = at.ids as [PeerId, PeerId, PeerId]
-  await at.place('a', host, '')
+  await at.call(caller, 'a', 'add')
+  if (at.owner('a') !== host) await at.move('a', host)
+  await at.call(caller, 'a', 'add')
   hooks.length = 0
   const training = at.send(caller, 'a', 'train', [3], 600_000)
   /** Resolves with the function that ends the next round. */
@@ -332,4 +334,15 @@ test('a call that moves at a checkpoint leaves its thread free for onDeactivate'
   endRound()
   await moved
   expect([hooks, at.threads.get(host)!.size]).toEqual([['onDeactivate'], 0])
+})
+
+test('a move that cannot wait for a checkpoint ends the thread, and the call goes on at the next host', async () => {
+  const { at, host, other, training, compute, hooks } = await computation(3)
+  await compute(3600_000)
+  const { key: shard, epoch } = at.entry('a')!
+  await at.mesh.await(at.mesh.peers.get(at.head)!.driver.command({ kind: 'move', shard, epoch, to: other }))
+  await at.mesh.until('the actor has left', () => at.owner('a') === other, 120_000)
+  expect([hooks, at.threads.get(host)!.size]).toEqual([[], 0])
+  for (let round = 0; round < 3; round++) (await compute(0))()
+  expect(await at.mesh.await(training)).toBe(3)
 })

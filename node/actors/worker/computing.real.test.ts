@@ -64,7 +64,7 @@ test.concurrent.each([Trainer, FieldsTrainer])(
 
 test.concurrent('[reader-never-guesses]: a read of a field waits for the real object, and holds up no other', async () => {
   const actor = node.actor(Trainer, 'fields').with(PATIENT)
-  await node.actor(Trainer, 'other').add()
+  await Promise.all([actor.add(), node.actor(Trainer, 'other').add()])
   const step = newStep()
   const training = actor.train([step.file])
   await step.begun()
@@ -76,9 +76,9 @@ test.concurrent('[reader-never-guesses]: a read of a field waits for the real ob
     actor.cautious(),
     shown.then(({ value }) => value),
   ])
-  for await (const sum of actor.watch.stepOf('other')) if (sum === 1) break
-  for await (const done of actor.watch.step()) if (done === 0) break
-  expect(await actor.stepOf('other')).toBe(1)
+  for await (const sum of actor.watch.stepOf('other')) if (sum === 2) break
+  for await (const done of actor.watch.step()) if (done === 1) break
+  expect(await actor.stepOf('other')).toBe(2)
   step.end()
   expect(await fields).toEqual(Array(4).fill('from onActivate'))
   watch.close()

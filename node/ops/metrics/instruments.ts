@@ -126,7 +126,7 @@ const OBSERVED: readonly Observed[] = [
   {
     name: 'actor_mesh.longest_run',
     unit: 's',
-    description: 'How long the longest current run of a method has been going on.',
+    description: 'How long the longest current run of a method has been going on, without computations.',
     values: (state) => ofTypes(state, ({ runningMs }) => runningMs / 1000),
   },
   {

@@ -22,7 +22,7 @@ export interface TypeCalls {
   waiting: number
   /** How long the first of them has been waiting, in milliseconds. */
   waitingMs: number
-  /** How long the longest run has been going on, in milliseconds; 0 if nothing runs. */
+  /** How long the longest run has been going on, in milliseconds; 0 if nothing runs, or only computations. */
   runningMs: number
 }
 
