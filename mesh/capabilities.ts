@@ -11,6 +11,8 @@ export interface ClassOptions {
   readonly labels: Readonly<Record<string, string>>
   /** Other demands on an owner, if it has any. */
   readonly placement?: Placement
+  /** Each actor has a thread of its own [workers-spread]. */
+  readonly isolated?: true
 }
 
 export interface TypeEntry {
@@ -27,6 +29,8 @@ export type Forgotten = readonly [ordinal: number, block: number, endedBefore?: 
 
 /** A type in the registry. The readers of its changes learn from it what they may have missed [cursor-expires]. */
 export interface KnownType extends TypeEntry {
+  /** The number of its hashed shards, if that is not the usual one. */
+  readonly shards?: number
   /** Where the deletions were recorded whose tombstones are gone. */
   readonly forgotten?: readonly Forgotten[]
   /** Rises when records are lost, or dropped without tombstones. */

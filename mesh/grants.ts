@@ -92,6 +92,7 @@ export const GRANTS = {
     migrating: HOSTS,
     passed: HOSTS,
     downgrade: HOSTS,
+    busy: HOSTS,
     steady: HOSTS,
     notice: HOSTS,
     trying: HOSTS,

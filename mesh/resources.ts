@@ -4,6 +4,9 @@
 /** Amounts by name, each a multiple of 0.001 from 0 to {@link MAX_AMOUNT}. */
 export type Resources = Readonly<Record<string, number>>
 
+/** The cores of a peer. Workers are spread in proportion to them [workers-spread]. */
+export const CPU = 'cpu'
+
 /** Enough for the bytes of a machine's memory. Two such amounts in thousandths still add up exactly. */
 export const MAX_AMOUNT = 1e12
 

@@ -6,7 +6,8 @@
 // - [copies-before-load] Nothing moves to even out the load while a new replica fetches cold segments. It would get most of
 //   the shards, read their actors from other peers, and inventory each segment at once, all at the cost of the missing copies.
 // - [moves-are-suggestions] No caller waits for the sake of an even load. The head only suggests a move, and the host
-//   carries it out when no long call is running in the shard. Only shards that must follow the head are moved at once.
+//   carries it out when no long call is running in the shard, or at a worker's next checkpoint. Only shards that must follow
+//   the head are moved at once.
 
 import { type ActorKey, type BootId, type PeerId, peerOfBoot } from '../ids.ts'
 import type { Parts } from '../parts.ts'
@@ -50,7 +51,10 @@ export class Balancer {
     if (env.now - Math.max(this.#lookedAt, head.startedAt) < rebalanceEveryMs) return []
     if ([...state.boots.values()].some((boot) => this.#isToRecover(boot.boot, state))) return [] // [recover-before-balancing]
     this.#lookedAt = env.now
-    const moving = state.shards.unusual().filter(({ status }) => status.kind === 'moving').length
+    // A busy worker may take minutes to reach its next checkpoint, and must not hold up other moves meanwhile.
+    const moving = state.shards
+      .unusual()
+      .filter(({ status, busyThreads }) => status.kind === 'moving' && !busyThreads).length
     // Shards that must follow the head move even if rebalancing is off, one at a time.
     const { places } = plan.owners(state)
     const most = Math.max(1, rebalanceMoves) - moving - this.#countSuggested(state, places)

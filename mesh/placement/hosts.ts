@@ -5,12 +5,14 @@
 //   state, a steady link, a peer with the shard's journal, the least busy peer, and the hash. The oldest class comes
 //   first because a migrated state cannot go back. So while only few peers are upgraded, few states are migrated, and
 //   the upgrade can be undone. Before all of that, a peer with a wrong clock gets only what no other can run.
+//   For a shard with busy threads, the fewest of those for each core come before the journal [workers-spread].
 
 import { versionAt } from '../capabilities.ts'
 import type { ActorKey, BootId, PeerId } from '../ids.ts'
 import { type HostCandidate, type HostedShard, hasRoom, isOpen, suits } from './fit.ts'
 import { rendezvousScore } from './hash.ts'
-import type { Occupancy, Occupant } from './occupancy.ts'
+import type { Occupant } from './occupancy.ts'
+import { type Place, shardsPerCore, threadsPerCore } from './workers.ts'
 
 /**
  * A peer with the oldest class starts a shard without a migration. So it may be busier than the mean, by this factor and
@@ -24,12 +26,6 @@ const OLDEST_FACTOR = 1.5
 const HOLDER_FACTOR = 2
 const EXTRA_SHARDS = 4
 
-/** A candidate, and its shards after all planned moves. */
-export interface Place {
-  readonly candidate: HostCandidate
-  readonly occupancy: Occupancy
-}
-
 /** The items with the smallest measure, in their order. */
 function smallest<Item>(items: readonly Item[], measure: (item: Item) => number): readonly Item[] {
   const sizes = items.map(measure)
@@ -39,7 +35,7 @@ function smallest<Item>(items: readonly Item[], measure: (item: Item) => number)
 
 /** The least busy place; rendezvous hashing decides among equals, so that equal peers share the shards. */
 function leastBusy(key: ActorKey, places: readonly Place[]): Place | undefined {
-  const least = smallest(places, ({ occupancy }) => occupancy.load)
+  const least = smallest(places, ({ occupancy }) => occupancy.plainLoad)
   return least.length < 2
     ? least[0]
     : smallest(least, ({ candidate }) => -rendezvousScore(key, candidate.boot))[0]
@@ -69,6 +65,18 @@ function nearest(key: ActorKey, able: readonly Place[], prefer: ReadonlySet<Peer
     if (holder !== undefined) return holder
   }
   return leastBusy(key, able)
+}
+
+/** [workers-spread]. Equal peers have one order for the whole type, so that new workers go round them. */
+function forWorkers(
+  shard: HostedShard,
+  able: readonly Place[],
+  prefer: ReadonlySet<PeerId>,
+): Place | undefined {
+  const idlest = shard.busyThreads ? smallest(able, (place) => threadsPerCore(place, shard, 1)) : able
+  const near = smallest(idlest, ({ candidate }) => (prefer.has(candidate.peer) ? 0 : 1))
+  const emptiest = smallest(near, (place) => shardsPerCore(place, shard, 1))
+  return smallest(emptiest, ({ candidate }) => -rendezvousScore(shard.type, candidate.peer))[0]
 }
 
 const WHOLE = { load: 1, room: 1 } as const
@@ -129,6 +137,7 @@ export class Places {
     const able = this.#suitableFor(shard).filter((place) => may(place) && this.#hasRoom(place, shard))
     const onTime = smallest(able, ({ candidate }) => (candidate.hasWrongClock ? 1 : 0))
     const steady = smallest(withOldestClass(shard.type, onTime), ({ candidate }) => (candidate.shaky ? 1 : 0))
+    if (shard.busyThreads !== undefined) return forWorkers(shard, steady, new Set(prefer))
     return nearest(shard.key, steady, new Set(prefer))
   }
 

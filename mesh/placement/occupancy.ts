@@ -1,7 +1,7 @@
 // The shards on one boot and the resources that they use, as sums that are updated when shards come and go.
 //
-// There are two halves: load (the number of shards) and room (the resources that they use). A moving shard counts
-// differently: it burdens only its next owner, but needs room at both.
+// There are two halves: load (the shards and their busy threads) and room (the resources that they use). A moving shard
+// counts differently: it burdens only its next owner, but needs room at both.
 
 import { fromThousandths, type Resources, thousandths } from '../resources.ts'
 
@@ -16,16 +16,33 @@ export interface Placement {
 export interface Occupant {
   readonly type: string
   readonly placement?: Placement
+  /** Set if the shard has workers: how many of them compute [workers-spread]. */
+  readonly busyThreads?: number
 }
 
 export class Occupancy {
   #load = 0
+  #plainLoad = 0
+  #busyThreads = 0
+  /** By type. */
+  readonly #workerShards = new Map<string, number>()
   /** In thousandths. */
   readonly #used = new Map<string, number>()
 
   /** Number of shards here. */
   get load(): number {
     return this.#load
+  }
+  /** Number of those without workers. */
+  get plainLoad(): number {
+    return this.#plainLoad
+  }
+  get busyThreads(): number {
+    return this.#busyThreads
+  }
+  /** Number of shards with workers of that type. */
+  workerShards(type: string): number {
+    return this.#workerShards.get(type) ?? 0
   }
   /** Amount of the resource that is in use, in thousandths. */
   used(name: string): number {
@@ -36,8 +53,16 @@ export class Occupancy {
   }
 
   /** For `load` and `room` separately: 1 adds the shard, -1 removes it, 0 changes nothing. */
-  count({ placement }: Occupant, { load, room }: { readonly load: number; readonly room: number }): void {
+  count(
+    { type, placement, busyThreads }: Occupant,
+    { load, room }: { readonly load: number; readonly room: number },
+  ): void {
     this.#load += load
+    if (busyThreads === undefined) this.#plainLoad += load
+    else {
+      this.#busyThreads += load * busyThreads
+      this.#workerShards.set(type, this.workerShards(type) + load)
+    }
     if (placement?.resources === undefined) return
     for (const [name, amount] of Object.entries(placement.resources)) {
       const used = this.used(name) + room * thousandths(amount)
@@ -49,6 +74,9 @@ export class Occupancy {
   copy(): Occupancy {
     const copy = new Occupancy()
     copy.#load = this.#load
+    copy.#plainLoad = this.#plainLoad
+    copy.#busyThreads = this.#busyThreads
+    for (const [type, shards] of this.#workerShards) copy.#workerShards.set(type, shards)
     for (const [name, used] of this.#used) copy.#used.set(name, used)
     return copy
   }

@@ -60,9 +60,21 @@ class Town {
   potential(): number[] {
     const all = [...this.owners.values()]
     const head = this.peers.find(({ live }) => live)
+    const types = [...new Set(all.map(({ shard }) => shard.type))]
+    const squares = (weigh: (shard: HostedShard) => number, isPerCore: boolean): number =>
+      this.peers.reduce((sum, { boot, resources }) => {
+        const load = all.reduce((load, { shard, owner }) => load + (owner === boot ? weigh(shard) : 0), 0)
+        return sum + load ** 2 / (isPerCore ? (resources?.['cpu'] ?? 1) : 1)
+      }, 0)
     return [
       all.filter(({ shard, owner }) => shard.placement?.owner === 'head' && owner !== head?.boot).length,
-      this.peers.reduce((sum, peer) => sum + loadOf(peer, this.owners) ** 2, 0),
+      squares(({ busyThreads = 0 }) => busyThreads, true),
+      types.reduce(
+        (sum, each) =>
+          sum + squares(({ type, busyThreads }) => Number(type === each && busyThreads !== undefined), true),
+        0,
+      ),
+      squares(({ busyThreads }) => Number(busyThreads === undefined), false),
     ]
   }
 }
@@ -88,8 +100,13 @@ test('[move-needs-reason] [moves-converge] [moves-keep-constraints] after any jo
       anyShards(30),
       fc.array(change, { minLength: 1, maxLength: 12 }),
       fc.integer({ min: 1, max: 5 }),
-      (shards, changes, most) => {
-        const town = new Town(shards)
+      fc.array(fc.constantFrom(undefined, 0, 1, 1, 3), { maxLength: 30 }),
+      (shards, changes, most, threads) => {
+        const town = new Town(
+          shards.map((shard, n) =>
+            threads[n] === undefined ? shard : { ...shard, busyThreads: threads[n] },
+          ),
+        )
         for (const each of changes) {
           if ('join' in each) {
             // A peer comes back as another one: what was there went with it.

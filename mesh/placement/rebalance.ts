@@ -3,12 +3,14 @@
 //
 // - [move-needs-reason] A move is proposed only for one of these reasons, tried in this order:
 //   1. the shard is pinned to the head and lives elsewhere;
-//   2. it is not pinned, and its owner is busier than the target by more than the margin; also far above the mean, if
-//      states would migrate.
-// - [moves-converge] With a fixed set of peers, rebalancing terminates. The potential is the pair (pinned shards off the
-//   head, sum of squared loads). A move for reason 1 lowers the first number. A move for reason 2 leaves the first number
-//   alone and lowers the second: a² + b² shrinks when a shard goes from a to b ≤ a - 2. Pairs of natural numbers cannot
-//   fall for ever in lexicographic order.
+//   2. it has busy threads, and the move evens those out [workers-spread];
+//   3. it has only idle workers, and its owner has more shards of their type for each core, by more than the margin;
+//   4. it has no workers, and its owner has more such shards than the target, by more than the margin.
+//   Reasons 2 to 4 move no pinned shard. If states would migrate, the owner also has to be far busier than the mean.
+// - [moves-converge] With a fixed set of peers, rebalancing terminates. The potential has a number for each reason: the
+//   pinned shards off the head, and three sums of squared loads, of which those of workers are divided by the cores. A move
+//   lowers the number of its reason, and leaves the earlier ones alone: a² + b² shrinks when a shard goes from a to
+//   b ≤ a - 2. The numbers have finitely many values, so they cannot fall for ever in lexicographic order.
 // - [moves-keep-constraints] No move breaks a rule of placement [owner-meets-constraints]: resources are counted at both
 //   owners while one is under way. Otherwise two moves overload one host.
 
@@ -16,7 +18,8 @@ import { versionAt } from '../capabilities.ts'
 import type { ActorKey, BootId } from '../ids.ts'
 import type { HostedShard } from './fit.ts'
 import { rendezvousScore } from './hash.ts'
-import { busiestPreferred, type Place, type Places } from './hosts.ts'
+import { busiestPreferred, type Places } from './hosts.ts'
+import { type Place, shardsPerCore, threadsPerCore } from './workers.ts'
 
 /**
  * The tolerated difference in shards between two owners. A move pauses callers, and placement causes such differences
@@ -54,8 +57,12 @@ export function chooseMoves(request: RebalanceRequest): Move[] {
   const moved = new Set<ActorKey>()
   while (moves.length < most) {
     const shards = request.shards.filter(({ shard, owner }) => !moved.has(shard.key) && places.at(owner))
+    const rest = { ...request, shards }
     const found =
-      offTheHead({ ...request, shards }) ?? (pinnedOnly ? undefined : overload({ ...request, shards }))
+      offTheHead(rest) ??
+      (pinnedOnly
+        ? undefined
+        : (bestMove(rest, gainInThreads) ?? bestMove(rest, gainInShards) ?? overload(rest)))
     if (!found) break
     const { shard, owner, to } = found
     places.send(shard, owner, to)
@@ -79,25 +86,58 @@ function offTheHead({ places, shards, steady }: RebalanceRequest): Found {
   return undefined
 }
 
-/** Reason 2: from the busiest to the least busy, where anything can be moved between the two. */
+/** By how much a move of the shard would even out the load; 0 or less if it is no reason for one. */
+type Gain = (shard: HostedShard, from: Place, to: Place) => number
+
+/** Reason 2. */
+const gainInThreads: Gain = (shard, from, to) =>
+  shard.busyThreads ? threadsPerCore(from, shard, -1) - threadsPerCore(to, shard, 1) : 0
+
+/** Reason 3. */
+const gainInShards: Gain = (shard, from, to) =>
+  shard.busyThreads ? 0 : (1 - MARGIN_SHARE) * shardsPerCore(from, shard, -1) - shardsPerCore(to, shard, 1)
+
+/** The move of a shard of workers with the highest gain. */
+function bestMove({ places, shards, steady }: RebalanceRequest, gainOf: Gain): Found {
+  const open = places.open.filter(({ candidate }) => !candidate.hasWrongClock)
+  const targets = open.filter(({ candidate }) => steady.has(candidate.boot))
+  const busiest = busiestPreferred(open)
+  let best: Found
+  let bestGain = 0
+  for (const { shard, owner } of shards) {
+    if (shard.busyThreads === undefined) continue
+    const from = places.at(owner)!
+    for (const to of targets) {
+      const gain = gainOf(shard, from, to)
+      if (gain <= bestGain || !mayGo(places, shard, from, to, busiest)) continue
+      best = { shard, owner, to: to.candidate.boot }
+      bestGain = gain
+    }
+  }
+  return best
+}
+
+const mayGo = (places: Places, shard: HostedShard, from: Place, to: Place, busiest: number): boolean =>
+  !isPinned(shard) &&
+  places.allows(shard, to.candidate.boot) &&
+  (from.occupancy.load > busiest || !isMigrated(shard, from, to))
+
+/** Reason 4: from the busiest to the least busy, where anything can be moved between the two. */
 function overload({ places, shards, steady }: RebalanceRequest): Found {
   const open = places.open.filter(({ candidate }) => !candidate.hasWrongClock)
-  const total = open.reduce((sum, { occupancy }) => sum + occupancy.load, 0)
+  const total = open.reduce((sum, { occupancy }) => sum + occupancy.plainLoad, 0)
   const margin = Math.max(MARGIN_SHARDS, (MARGIN_SHARE * total) / Math.max(1, open.length))
   const busiest = busiestPreferred(open)
-  const byLoad = open.toSorted((a, b) => a.occupancy.load - b.occupancy.load)
+  const byLoad = open.toSorted((a, b) => a.occupancy.plainLoad - b.occupancy.plainLoad)
   for (const from of byLoad.toReversed())
     for (const to of byLoad) {
-      if (from.occupancy.load - to.occupancy.load <= margin) break
+      if (from.occupancy.plainLoad - to.occupancy.plainLoad <= margin) break
       if (!steady.has(to.candidate.boot)) continue
       const { boot } = from.candidate
       const found = nearest(
         shards.filter(
           ({ shard, owner }) =>
-            owner === boot &&
-            !isPinned(shard) &&
-            places.allows(shard, to.candidate.boot) &&
-            (from.occupancy.load > busiest || !isMigrated(shard, from, to)),
+            owner === boot && shard.busyThreads === undefined && mayGo(places, shard, from, to, busiest),
         ),
         to,
       )

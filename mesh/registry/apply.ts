@@ -32,6 +32,7 @@ import { giveUp, settleRecovery } from './recover.ts'
 import { withinRole } from './roles.ts'
 import { sharing } from './segment-lists.ts'
 import {
+  busy,
   counted,
   disowned,
   followClasses,
@@ -165,6 +166,8 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return passed(table, command)
     case 'downgrade':
       return downgrade(table, command)
+    case 'busy':
+      return busy(table, command)
     case 'steady':
       return steady(table, command)
     case 'notice':

@@ -9,10 +9,13 @@ import { Occupancy, type Occupant } from '../placement/occupancy.ts'
 import { addCount, difference } from './segment-lists.ts'
 import type { AlikeActors, Segment, ShardEntry, Shards } from './types.ts'
 
-export function occupantOf({ key, options: { placement }, vacancy }: ShardEntry): Occupant {
+export function occupantOf(shard: ShardEntry): Occupant {
+  const { key, options, vacancy, busyThreads = 0 } = shard
+  const { placement, isolated } = options
   const type = typeOfActor(key)
-  // [vacant-shard-holds-nothing]
-  return vacancy ? { type } : { type, ...(placement && { placement }) }
+  if (vacancy) return { type } // [vacant-shard-holds-nothing]
+  const hasWorkers = isolated && busyThreads + sizeOf(shard) > 0
+  return { type, ...(placement && { placement }), ...(hasWorkers && { busyThreads }) }
 }
 
 export const shardNumberOf = (actor: ActorKey, shards: number): number => hash53(actor) % shards
@@ -60,9 +63,10 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
 
   keyOf(actor: ActorKey): ActorKey {
     const type = typeOfActor(actor)
-    if (isHashed(actor) || this.types.get(type)?.layout !== 'hashed') return actor
+    const known = this.types.get(type)
+    if (isHashed(actor) || known?.layout !== 'hashed') return actor
     const keys = this.#keys.get(type) ?? this.#keys.set(type, []).get(type)!
-    const number = shardNumberOf(actor, this.perType)
+    const number = shardNumberOf(actor, known.shards ?? this.perType)
     keys[number] ??= shardKey(type, number)
     return keys[number]
   }
@@ -122,7 +126,8 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
       before.options !== entry.options ||
       before.version !== entry.version ||
       before.vacancy !== entry.vacancy ||
-      before.census !== entry.census
+      before.census !== entry.census ||
+      before.busyThreads !== entry.busyThreads
     ) {
       if (before) this.#count(before, -1)
       this.#count(entry, 1)

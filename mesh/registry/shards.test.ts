@@ -92,6 +92,17 @@ describe('shard', () => {
   })
 })
 
+test('[workers-spread] a new shard of workers has one busy thread, until its owner reports another number', () => {
+  const { table, use, apply, shard } = stage({ ...HASHED, options: { ...PLAIN, isolated: true } })
+  const report = (boot: BootId, epoch: number, busyThreads: number): number => {
+    apply({ kind: 'busy', boot, shards: [{ shard: shard().key, epoch, busyThreads }] }, boot)
+    return table.shards.at(a).busyThreads
+  }
+  use(a)
+  expect([report(b, 1, 5), report(a, 2, 5), report(a, 1, 5), report(a, 1, 0)]).toEqual([1, 1, 5, 0])
+  expect(table.shards.types.get('T')?.shards).toBe(32)
+})
+
 describe('occupy', () => {
   test.each([
     ['from another boot', WITH_GPU, a, b, {}],

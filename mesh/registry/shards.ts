@@ -10,7 +10,7 @@
 // - [vacant-shard-holds-nothing] A dedicated shard without an actor holds no resources. It reserves them again before an
 //   actor starts in it.
 
-import { type ClassOptions, capabilityAt, type TypeEntry } from '../capabilities.ts'
+import { type ClassOptions, capabilityAt, type KnownType } from '../capabilities.ts'
 import { type ActorKey, type BootId, compareIds, isHashed, peerOfBoot, typeOfActor } from '../ids.ts'
 import { erasable } from './erasure.ts'
 import { forget } from './forgotten.ts'
@@ -23,6 +23,12 @@ import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry } fro
 const MAX_COUNTED = 2 ** 32
 /** A broken release can make every actor fail. A few notices per shard are enough. */
 export const MAX_NOTICES = 16
+
+/**
+ * A type of workers has this many times the usual shards. So its few names hardly ever share one, and each is placed by
+ * itself, while a type with millions of names still has a bounded number of rows.
+ */
+const WORKER_SHARDS_FACTOR = 32
 
 const done: CommandResult = { ok: true }
 
@@ -49,7 +55,7 @@ export function whyClassesConflict(
 /** Declares the types of the live hosts, and applies [options-follow-class]. Call it when those hosts have changed. */
 export function followClasses(table: RegistryTable): void {
   endDowngrades(table)
-  const { types } = table.shards
+  const { types, perType } = table.shards
   const hosts = [...table.peers.values()].filter(
     ({ canHost, boot }) => canHost && table.boots.get(boot)?.status === 'live',
   )
@@ -59,7 +65,15 @@ export function followClasses(table: RegistryTable): void {
     const known = types.get(type)
     const used = shardsOfType(table, type)
     const staysDedicated = layout === 'hashed' && used.some(({ key }) => !isHashed(key)) // [shard-never-changes]
-    const next: TypeEntry = { ...known, layout: staysDedicated ? 'dedicated' : layout, options }
+    const { shards: countInUse, ...rest } = known ?? { layout, options }
+    const countForClass = options.isolated && layout === 'hashed' ? WORKER_SHARDS_FACTOR * perType : undefined
+    const shards = used.length > 0 ? countInUse : countForClass // [shard-never-changes]
+    const next: KnownType = {
+      ...rest,
+      layout: staysDedicated ? 'dedicated' : layout,
+      options,
+      ...(shards && { shards }),
+    }
     const isAgreed = classes.every(
       (each) => each.layout === layout && canonical(each.options) === canonical(options),
     )
@@ -78,9 +92,17 @@ const optionsOf = ({ shards }: RegistryState, key: ActorKey): ClassOptions =>
   shards.types.get(typeOfActor(key))!.options
 
 /** The shard with the demands that its next owner has to meet. */
-export function asPlacedNext(state: RegistryState, { vacancy, ...shard }: ShardEntry): ShardEntry {
+export function asPlacedNext(
+  state: RegistryState,
+  { vacancy, busyThreads, ...shard }: ShardEntry,
+): ShardEntry {
   const options = optionsOf(state, shard.key)
-  return { ...shard, options, ...(vacancy === 'vacant' && { vacancy }) }
+  return {
+    ...shard,
+    options,
+    ...(vacancy === 'vacant' && { vacancy }),
+    ...(options.isolated && busyThreads && { busyThreads }),
+  }
 }
 
 /** The shard after its owner has handed it over or was lost. `segments` has the owner's records, too. */
@@ -106,10 +128,12 @@ export function disowned(
 export function freshShard(state: RegistryState, actor: ActorKey): ShardEntry | undefined {
   if (!state.shards.types.has(typeOfActor(actor))) return undefined
   const key = state.shards.keyOf(actor)
+  const options = optionsOf(state, key)
   return {
     key,
     epoch: state.droppedEpoch + 1, // [epoch-never-repeats]
-    options: optionsOf(state, key),
+    options,
+    ...(options.isolated && { busyThreads: 1 }), // [new-worker-counts-at-once]
     owner: null,
     segments: [],
     restarts: 0,
@@ -196,6 +220,19 @@ export function notice(table: RegistryTable, { boot, notices }: Of<'notice'>): C
     const stopped = all.findIndex(({ status }) => status === 'stopped')
     if (all.length > MAX_NOTICES) all.splice(Math.max(0, stopped), 1)
     table.shards.set(shard.key, all.length > 0 ? { ...rest, notices: all } : rest)
+  }
+  return done
+}
+
+export function busy(table: RegistryTable, { boot, shards }: Of<'busy'>): CommandResult {
+  for (const { shard: key, epoch, busyThreads } of shards) {
+    const shard = table.shards.servedBy(boot, key, epoch)
+    if (shard === undefined) continue
+    const { busyThreads: _, ...idle } = shard
+    table.shards.set(
+      shard.key,
+      busyThreads > 0 ? { ...idle, busyThreads: Math.min(MAX_COUNTED, busyThreads) } : idle,
+    )
   }
   return done
 }

@@ -128,6 +128,8 @@ export interface ShardEntry {
   readonly census?: Census
   /** Set for a dedicated shard that has only a tombstone. `wanted`: it moves to find resources for its next actor. */
   readonly vacancy?: 'vacant' | 'wanted'
+  /** How many of its workers compute, as its owner has last said; 0 if left out. A hint for [workers-spread]. */
+  readonly busyThreads?: number
   /** How many of its owners have crashed. */
   readonly restarts: number
   /** Owner crashes since the shard last ran steadily; 0 if left out. */
@@ -240,7 +242,7 @@ export interface AlikeActors {
 
 /** The shards in use, and the resources that those of one boot hold there. */
 export interface Shards extends ReadonlyMap<ActorKey, ShardEntry> {
-  /** The number of shards of each hashed type. */
+  /** The usual number of shards of a hashed type. */
   readonly perType: number
   readonly types: ReadonlyMap<string, KnownType>
   keyOf(actor: ActorKey): ActorKey
@@ -507,6 +509,12 @@ export type Command =
   | { readonly kind: 'downgrade'; readonly type: string; readonly to?: number }
   /** These shards have run for a while, so earlier crashes no longer count. */
   | { readonly kind: 'steady'; readonly boot: BootId; readonly shards: readonly ShardEpoch[] }
+  /** Sets {@link ShardEntry.busyThreads}. */
+  | {
+      readonly kind: 'busy'
+      readonly boot: BootId
+      readonly shards: readonly (ShardEpoch & { readonly busyThreads: number })[]
+    }
   /** Replaces the notices of these actors. An empty text removes one. */
   | {
       readonly kind: 'notice'

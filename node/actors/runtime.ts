@@ -755,7 +755,7 @@ export class Runtime {
       headStart(this.#parts, journal).catch(() => {}) // only a prefetch: loading an actor reports the error
     })
     this.#mesh.onSuggestedMove(
-      (actor) => this.#hosting.host.mayMove(actor) && this.queries.migrator.mayMove(actor),
+      (actor) => this.queries.migrator.mayMove(actor) && this.#hosting.host.mayMove(actor),
     )
     this.#mesh.onWay((peer, way) => {
       this.#client.wayChanged(peer, way)

@@ -57,7 +57,7 @@ export interface ActorOptions {
   readonly labels?: Readonly<Record<string, string>>
   /**
    * The share of its peer's `resources` that the actor needs, such as `{ gpu: 1 }`. It runs only on a peer that has so
-   * much left, and waits if there is none.
+   * much left, and waits if there is none. It holds them until it is deleted. Each peer offers its cores as `cpu`.
    */
   readonly resources?: Readonly<Record<string, number>>
   /** `'head'`: lives on the peer that leads the mesh, and follows when that changes. Default: anywhere. */

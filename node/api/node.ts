@@ -110,7 +110,10 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   readonly actors?: ActorClasses
   /** For placement: `zone`, or any other label that actors ask for. */
   readonly labels?: Readonly<Record<string, string>>
-  /** Resources that the actors here share, such as `{ gpu: 2 }`. Types ask for them in their options. */
+  /**
+   * Resources that the actors here share, such as `{ gpu: 2 }`. Types ask for them in their options. `cpu` defaults to the
+   * number of cores, and actors with `isolation` are spread in proportion to it.
+   */
   readonly resources?: Readonly<Record<string, number>>
   /** Find peers of the same mesh on the local network. Default false. */
   readonly mdns?: boolean

@@ -71,4 +71,5 @@ export const classOptions = object<ClassOptions>({
   class: journalClass,
   labels,
   placement: optional(placement),
+  isolated: yes,
 })

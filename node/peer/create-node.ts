@@ -2,7 +2,7 @@
 // it throws is in the catalogue (api/errors.ts). If it fails, it closes everything that it has opened.
 
 import { rm } from 'node:fs/promises'
-import { hostname } from 'node:os'
+import { availableParallelism, hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { openObjects } from '../../checkpoint/archive/address.ts'
 import { DirectoryObjects } from '../../checkpoint/archive/directory.ts'
@@ -10,6 +10,7 @@ import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { RocksTable } from '../../checkpoint/store/rocks-table.ts'
 import { peerId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
+import { CPU } from '../../mesh/resources.ts'
 import { Runtime } from '../actors/runtime.ts'
 import { checkLabels, checkResources } from '../actors/type/placement.ts'
 import { checkLastingNames } from '../actors/type/type-names.ts'
@@ -298,7 +299,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
       labels: options.labels ?? {},
       types: runtime.types,
       ...(release !== undefined && { release }),
-      ...(options.resources && { resources: options.resources }),
+      resources: { ...(duties.offer.canHost && { [CPU]: availableParallelism() }), ...options.resources },
       ...duties.offer,
       ...(archive && { canArchive: true }),
       ...(archive?.cipher && { hasArchiveKey: true }),

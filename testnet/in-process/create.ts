@@ -47,6 +47,8 @@ const RECOVERY_MS = 10_000
 const UPGRADE_MS = 600_000
 /** With this factor, a sync ends within {@link IN_FLIGHT_MS}. */
 const DISK_SLOWNESS = 0.05
+/** What a peer offers as `cpu`, unless its options say otherwise. A test must not depend on its machine. */
+const CORES = 4
 
 /** Sorts after the IDs of all other peers, so it is the last one that tries to become the head. */
 export const OWN_ID = peerId('test')
@@ -107,7 +109,8 @@ class InProcessMesh implements TestMesh {
         const { name, node, options } = this.#machineOf(id)
         const { labels = {}, resources, host = true, keep: canKeep = true } = options
         const canHost = host && !this.#spare.has(id)
-        return { name, types: node!.runtime.types, labels, ...(resources && { resources }), canHost, canKeep }
+        const offered = { ...(host && { cpu: CORES }), ...resources }
+        return { name, types: node!.runtime.types, labels, resources: offered, canHost, canKeep }
       },
       onEvent: (id, event) => this.#machineOf(id).node?.events.mesh(event),
     })

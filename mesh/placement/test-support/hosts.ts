@@ -60,12 +60,13 @@ export const anyPeer = (name: string): fc.Arbitrary<Peer> =>
       zone: maybe(zone),
       disk: maybe(fc.constantFrom('ssd', 'hdd')),
       slots: fc.constantFrom(0, 0.3, 1, 5, 100),
+      cpu: fc.constantFrom(1, 2, 2, 8),
       live: fc.constantFrom(true, true, true, false),
       leaving: fc.constantFrom(false, false, false, true),
       types: fc.constantFrom(types, types, ['Counter']),
       version: fc.constantFrom(0, 1, 1),
     })
-    .map(({ slots, live, leaving, types: runs, version, ...labels }) => ({
+    .map(({ slots, cpu, live, leaving, types: runs, version, ...labels }) => ({
       boot: bootId(peerId(name), '1'),
       peer: peerId(name),
       live,
@@ -74,7 +75,7 @@ export const anyPeer = (name: string): fc.Arbitrary<Peer> =>
       labels: present(labels) as Readonly<Record<string, string>>,
       types: runs,
       capabilities: withClasses({ Counter: { version } }).capabilities,
-      resources: { slots },
+      resources: { slots, cpu },
     }))
 
 const anyShard = (name: string): fc.Arbitrary<HostedShard> =>

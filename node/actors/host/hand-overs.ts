@@ -4,7 +4,7 @@
 // - [serve-until-head-answers] A moving shard serves until the head answers. The link may work in one direction only, and a
 //   shard whose hand-over does not reach the head gets no new owner.
 // - [bounded-drain] A shard's actors leave together, once no call runs (drain.ts). Calls that outlast `PATIENCE_MS` are
-//   interrupted, and run again at the next owner.
+//   interrupted, and run again at the next owner. A move that only spreads workers waits for their calls instead.
 // - [no-wait-for-ownerless] A shard does not wait for a call that needs an actor which no peer can run. When the last host
 //   leaves, its idle shards go first, and to nobody. A call to one of them would hold up the leave until its deadline.
 // - [few-shards-at-a-time] Shards with many awake actors take turns, and serve until theirs has come. By then, the replicas
@@ -55,6 +55,8 @@ export class HandOvers {
   deadline: number | undefined
   readonly #init: HostParts
   readonly #underWay = new Set<string>()
+  /** By shard: the epoch in which it moves only to spread its workers. */
+  readonly #optional = new Map<ActorKey, number>()
   readonly #batches: Batches<LogKey, HandedOver>
   /** One round trip to the head, shared by all moving shards. */
   #answered: Promise<unknown> | undefined
@@ -85,6 +87,12 @@ export class HandOvers {
       )
     this.#underWay.delete(key)
     this.#init.drains.delete(key)
+    if (this.#optional.get(shard.key) === shard.epoch) this.#optional.delete(shard.key)
+  }
+
+  /** The shard's next move interrupts no call, unless this peer leaves [bounded-drain]. */
+  spareCalls({ key, epoch }: ShardEntry): void {
+    this.#optional.set(key, epoch)
   }
 
   stop(): void {
@@ -176,7 +184,8 @@ export class HandOvers {
   async #drain(shard: ShardEntry): Promise<boolean> {
     const { residents, drains, mesh, clock } = this.#init
     const drain = new Drain(clock, (actor) => mesh.registry!.shards.of(actor)?.status.kind === 'moving')
-    const patientUntil = clock.now() + PATIENCE_MS
+    const isOptional = this.#optional.get(shard.key) === shard.epoch
+    const patientUntil = isOptional ? Number.POSITIVE_INFINITY : clock.now() + PATIENCE_MS
     drains.set(tenureKey(shard.key, shard.epoch), drain)
     // Short calls that pass the hold may never cease.
     for (let slowAt = clock.now(); clock.now() - slowAt < 2 * LONG_CALL_MS; await sleep(clock, LOOK_MS)) {

@@ -53,6 +53,7 @@ import { checkMethod } from '../type/type-info.ts'
 import type { Feed } from '../watch/feed.ts'
 import type { Reading } from '../watch/reading.ts'
 import { NOT_HERE, type Watchable } from '../watch/watched-actor.ts'
+import { BusyThreads } from './busy-threads.ts'
 import { EarlyCalls } from './early-calls.ts'
 import { evacuate } from './evacuation.ts'
 import { HandOvers } from './hand-overs.ts'
@@ -97,6 +98,7 @@ export class Host {
   readonly #passivator: Passivator
   readonly #handOvers: HandOvers
   readonly #checks: ShardChecks
+  readonly #threads: BusyThreads
   readonly #scan: Debounce
   /** As of the last look through the registry. Before the first one, work may have had to wait. */
   #wasPaused = true
@@ -106,7 +108,10 @@ export class Host {
   constructor(services: HostInit) {
     const residents = new Residents(services, {
       use: {
-        used: (activation) => this.#passivator.used(activation),
+        used: (activation) => {
+          this.#passivator.used(activation)
+          if (activation.info.isolation) this.#threads.look()
+        },
         leaves: (activation) => this.#passivator.leaves(activation),
       },
       standIn: (frame, reply) => this.#standIns.receive(frame, reply),
@@ -129,6 +134,7 @@ export class Host {
     this.#waker = new Waker(init, revisits, uses, this.#wakeQueue)
     this.#handOvers = new HandOvers(init)
     this.#checks = new ShardChecks(init)
+    this.#threads = new BusyThreads(init)
     this.census = new WorkflowCensus(init)
     this.#scan = new Debounce(init.clock, SCAN_DELAY_MS, () => this.#lookThrough())
     this.#scan.ask()
@@ -503,10 +509,14 @@ export class Host {
     return shard?.epoch === epoch && !this.#isClosing && this.#residents.isOpen(shard) ? shard : undefined
   }
 
-  /** A shard with a long call or a step stays here [moves-are-suggestions]. */
+  /** A shard with a long call or a step stays here, unless the call of a worker can be waited for [moves-are-suggestions]. */
   mayMove(key: ActorKey): boolean {
     const shard = this.#residents.shardOf(key)
-    return shard === undefined || !this.#residents.awakeIn(shard).some(({ live }) => live?.isBusy)
+    if (shard === undefined) return true
+    if (!shard.options.isolated) return !this.#residents.awakeIn(shard).some(({ live }) => live?.isBusy)
+    const mayMove = this.#threads.mayMove(shard)
+    if (mayMove) this.#handOvers.spareCalls(shard)
+    return mayMove
   }
 
   registryChanged(): void {
@@ -589,6 +599,7 @@ export class Host {
     this.#handOvers.stop()
     this.#inspector.stop()
     this.#checks.stop()
+    this.#threads.stop()
     this.census.stop()
     this.#init.poisonChecks.stop()
     this.#init.taskQueue.places.stop()
@@ -675,6 +686,7 @@ export class Host {
     this.#compactor.look()
     this.#inspector.look()
     this.#checks.look()
+    if (this.#residents.running().some(({ busyThreads }) => busyThreads)) this.#threads.look()
     markOwn('hand-over')
   }
 }

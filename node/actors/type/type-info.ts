@@ -290,6 +290,7 @@ function registryOptions(name: string, input: ActorOptions): ClassOptions {
     },
     labels: input.labels ?? {},
     ...(placement && { placement }),
+    ...(input.isolation !== undefined && { isolated: true }),
   }
 }
 

@@ -284,6 +284,7 @@ export const commands: Variants<Command, 'kind'> = {
     }),
   },
   downgrade: { type: name, to: optional(count) },
+  busy: { boot, shards: list(object<Item<'busy'>>({ ...shardEpoch, busyThreads: count }), MANY) },
   steady: { boot, shards },
   notice: {
     boot,

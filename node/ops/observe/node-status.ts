@@ -243,7 +243,14 @@ export function groupStatuses(driver: MeshDriver, runtime: Runtime): readonly Gr
   return [...registry.shards.values()].flatMap(partsOf).map(({ actor, count }) => {
     const { name, durable: _, unsaved: __, ...status } = actorStatus(actor, driver, runtime)
     return isHashed(actor.key)
-      ? { ...status, count, shard: { number: numberOfShard(actor.key), of: registry.shards.perType } }
+      ? {
+          ...status,
+          count,
+          shard: {
+            number: numberOfShard(actor.key),
+            of: registry.shards.types.get(typeOfActor(actor.key))?.shards ?? registry.shards.perType,
+          },
+        }
       : { ...status, count, name }
   })
 }

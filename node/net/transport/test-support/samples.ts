@@ -147,6 +147,7 @@ export const commands = [
   { kind: 'nominate', peer: '12D3KooWB' },
   { kind: 'expel', peer: '12D3KooWB', at: 7, key: 't'.repeat(43) },
   { kind: 'acceptLoss', boot, refusal: null },
+  { kind: 'busy', boot, shards: [{ shard: 'A/b', epoch: 1, busyThreads: 2 }] },
   { kind: 'steady', boot, shards: [{ shard: 'A/b', epoch: 1 }] },
   { kind: 'stopping', boot },
   { kind: 'audit', calls: [{ action: 'delete', actor: 'A/b', by: peer }] },

@@ -1,0 +1,115 @@
+// Tells the registry how many threads compute in each shard of workers, so that the head can spread them
+// [workers-spread]. The numbers are hints: a wrong one costs an uneven load or a needless move, and nothing else.
+//
+// - [new-worker-counts-at-once] A shard keeps the number with which it has arrived for `IDLE_MS`. A new shard arrives with
+//   one. Otherwise workers that are made together would all find the same peer idle.
+// - [short-calls-do-not-count] A thread is busy once it has run a method at two checks in a row. So workers that only answer
+//   short calls cause no commands and no moves.
+
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { ShardEntry } from '../../../mesh/registry/types.ts'
+import { Debounce } from '../../ports/timing.ts'
+import type { Activation } from '../activation/activation.ts'
+import { LONG_CALL_MS } from '../activation/drain.ts'
+import type { Job } from '../activation/jobs.ts'
+import type { HostParts } from './residents.ts'
+
+const CHECK_MS = 1000
+/** A thread counts as busy for this long after its last work, because a controller's next call usually comes soon. */
+const IDLE_MS = 5000
+/** A call that follows others of a busy thread is expected to end soon, until it has run for this long. */
+const ROUND_MS = 10_000
+
+interface Work {
+  /** The first and the latest check that found the thread at work. */
+  readonly since: number
+  readonly seenAt: number
+}
+
+const isBusy = (work: Work | undefined): work is Work => work !== undefined && work.seenAt > work.since
+
+/** A method that waits for other actors, as that of a controller does, takes no core. */
+const isAtWork = ({ jobs, live }: Activation): boolean =>
+  jobs.running().some(({ waits }) => !waits?.actors.length) || !!live?.workflows?.attempts.length
+
+export class BusyThreads {
+  readonly #init: HostParts
+  readonly #soon: Debounce
+  readonly #work = new WeakMap<Activation, Work>()
+  #arrivals = new Map<ActorKey, { readonly epoch: number; readonly at: number }>()
+  #isTelling = false
+  #stopped = false
+
+  constructor(init: HostParts) {
+    this.#init = init
+    this.#soon = new Debounce(init.clock, CHECK_MS, () => this.#check())
+  }
+
+  /** A worker is in use, or the registry has changed. */
+  look(): void {
+    if (!this.#stopped) this.#soon.ask()
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#soon.stop()
+  }
+
+  /** Whether a shard of workers would soon be free to move, and the head has not suggested that for a thread that is idle. */
+  mayMove(shard: ShardEntry): boolean {
+    const { residents, clock } = this.#init
+    const awake = residents.awakeIn(shard)
+    const endsSoon = (activation: Activation, { runsSince, checkpoints }: Job): boolean => {
+      const followsOthers = runsSince! > (this.#work.get(activation)?.since ?? Number.POSITIVE_INFINITY)
+      return !!checkpoints || clock.now() - runsSince! <= (followsOthers ? ROUND_MS : LONG_CALL_MS)
+    }
+    return (
+      this.#busyAmong(awake) >= (shard.busyThreads ?? 0) &&
+      awake.every(
+        (each) =>
+          !each.live?.workflows?.attempts.length && each.jobs.running().every((job) => endsSoon(each, job)),
+      )
+    )
+  }
+
+  #busyAmong(awake: readonly Activation[]): number {
+    return awake.filter((each) => isBusy(this.#work.get(each))).length
+  }
+
+  #check(): void {
+    const { residents, clock } = this.#init
+    const now = clock.now()
+    const arrivals = this.#arrivals
+    const changed = []
+    this.#arrivals = new Map()
+    for (const shard of residents.running()) {
+      if (!shard.options.isolated) continue
+      const { key, epoch, busyThreads: told = 0 } = shard
+      const arrival = arrivals.get(key)?.epoch === epoch ? arrivals.get(key)! : { epoch, at: now - CHECK_MS }
+      this.#arrivals.set(key, arrival)
+      const awake = residents.awakeIn(shard)
+      for (const each of awake) this.#observe(each, now)
+      // A start may take longer than `IDLE_MS`, if it has to fetch a large state.
+      const isArriving = now - arrival.at < IDLE_MS || awake.some(({ jobs, live }) => !live && jobs.size > 0)
+      const busyThreads = Math.max(this.#busyAmong(awake), isArriving ? told : 0) // [new-worker-counts-at-once]
+      if (busyThreads !== told) changed.push({ shard: key, epoch, busyThreads })
+      if (busyThreads + told > 0 || awake.some((each) => each.jobs.size > 0 || this.#work.has(each)))
+        this.look()
+    }
+    if (changed.length === 0 || this.#isTelling) return
+    this.#isTelling = true
+    void this.#init.mesh
+      .command({ kind: 'busy', boot: this.#init.boot, shards: changed })
+      .catch(() => {}) // The next check finds the same difference.
+      .finally(() => {
+        this.#isTelling = false
+      })
+  }
+
+  /** [short-calls-do-not-count] */
+  #observe(activation: Activation, now: number): void {
+    const work = this.#work.get(activation)
+    if (isAtWork(activation)) this.#work.set(activation, { since: work?.since ?? now, seenAt: now })
+    else if (!isBusy(work) || now - work.seenAt >= IDLE_MS) this.#work.delete(activation)
+  }
+}
