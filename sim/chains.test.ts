@@ -12,7 +12,8 @@ import { meshOf } from './actor-stage.ts'
 import { Ledger, WideLedger } from './ledger.ts'
 
 const STATE_BYTES = 40_000
-const NAMES = ['a', 'b', 'c', 'd']
+/** These and `small23` share a shard even among the 32 of a class with `isolation`. */
+const NAMES = ['a', 'b5', 'c104', 'd57']
 
 /** The snapshots are in a cold segment. Any journal with only a few deltas is compacted. */
 async function stage(options: ActorMeshOptions, classOptions: ActorOptions = {}) {
@@ -25,7 +26,7 @@ async function stage(options: ActorMeshOptions, classOptions: ActorOptions = {})
   }
   const settings = { shards: 1, journalMaxBytes: 640 * 1024 }
   const at = await meshOf(3, { types: [Room, WideLedger], settings, ...options })
-  await at.place('small', at.ids[1]!, 'first')
+  await at.place('small23', at.ids[1]!, 'first')
   for (const name of NAMES) await at.call(at.head, name, 'add', name.repeat(STATE_BYTES))
   const cold = await roll(at)
   expect(at.registry().journals.get(cold)?.coldSegment).toBeDefined()
@@ -141,16 +142,16 @@ test('a release with a new field writes only that field, once', async () => {
     release++
     await restartOwner(at)
   }
-  expect(await at.call(at.head, 'b', 'takeColour')).toBe(1)
+  expect(await at.call(at.head, 'b5', 'takeColour')).toBe(1)
   expect(withStates(at)).toEqual([cold])
 })
 
 test('the alarm of a sleeping actor rings after its deltas were restated', async () => {
   const { at } = await stage({ idleMs: 300 })
-  await at.call(at.head, 'a', 'armRelay', 'rung', 20_000, 'Ledger', 'small')
+  await at.call(at.head, 'a', 'armRelay', 'rung', 20_000, 'Ledger', 'small23')
   await restartOwner(at)
   await at.mesh.clock.run(25_000)
-  expect(await at.tokens(at.head, 'small')).toHaveLength(2)
+  expect(await at.tokens(at.head, 'small23')).toHaveLength(2)
 })
 
 test('[one-activation] a call waits while the deltas of its sleeping actor are restated', async () => {
@@ -176,12 +177,12 @@ describe.each([
   test('[copy-before-drop] the segment with a snapshot goes only after the state was written again', async () => {
     const { at, cold, say } = await stage({ idleMs })
     await say('later')
-    await at.mesh.await(runtimeOf(at).delete('Ledger', 'b'))
+    await at.mesh.await(runtimeOf(at).delete('Ledger', 'b5'))
     await at.mesh.await(at.live[0]!.driver.command({ kind: 'erase', at: 0 }))
     await at.mesh.until('it is retired', () => !at.registry().journals.has(cold))
     await restartOwner(at)
     expect((await at.tokens(at.head, 'a')).slice(1)).toEqual(['later'])
-    expect(await at.exists('b')).toBe(false)
+    expect(await at.exists('b5')).toBe(false)
   })
 
   test('a link in the middle of a chain is compacted without the state', async () => {
@@ -243,7 +244,7 @@ describe.each([
     await at.call(at.head, 'a', 'add', 'after')
     await restartOwner(at)
     expect(await at.tokens(at.head, 'a')).toHaveLength(idleMs ? 1 : 3)
-    expect(await at.tokens(at.head, 'b')).toHaveLength(idleMs ? 0 : 2)
+    expect(await at.tokens(at.head, 'b5')).toHaveLength(idleMs ? 0 : 2)
   })
 })
 

@@ -31,6 +31,10 @@ class Worker extends Actor {
     await new Promise<void>((resolve) => at.mesh.clock.set(ms, resolve))
     return ++this.state.step
   }
+  async last(ms: number): Promise<void> {
+    await this.step(ms)
+    this.context.deleteSelf()
+  }
   fail(): void {
     throw new Error('no data')
   }
@@ -46,9 +50,16 @@ class Worker extends Actor {
 class Other extends Worker {
   static override readonly actorName = 'WideLedger'
 
+  /** Frees the resources of each worker when that is done. */
+  pool(names: readonly string[]): Promise<unknown> {
+    return Promise.all(names.map((name) => this.context.actor(Worker, name).last(40_000)))
+  }
   control(names: readonly string[], steps: number): Promise<number[]> {
     return Promise.all(names.map((name) => this.context.actor(Worker, name).train(steps, 1000)))
   }
+}
+class Bounded extends Worker {
+  static override readonly options: ActorOptions = { ...Worker.options, resources: { cpu: 1 } }
 }
 class Unisolated extends Worker {
   static override readonly options: ActorOptions = {}
@@ -235,14 +246,11 @@ test.each([
 )
 
 test('resources bound workers: the ninth waits until another is deleted, and not only finished or asleep', async () => {
-  class Bounded extends Worker {
-    static override readonly options: ActorOptions = { ...Worker.options, resources: { cpu: 1 } }
-  }
   await start(4, { types: [Bounded, Other], idleMs: 1000, describe: () => ({ resources: { cpu: 2 } }) })
   await at.mesh.await(all(EIGHT, 'step'))
-  const ninth = send('ninth', 'step')
+  const ninth = at.runtimes.get(CALLER)!.call('Ledger', 'ninth', 'step', [], {})
   const seen = watch(ninth)
-  await at.mesh.clock.run(10_000)
+  await at.mesh.clock.run(45_000) // longer than a call has without [waiting-for-room-runs-long]
   expect([onEach(EIGHT), seen.settled]).toEqual([[2, 2, 2, 2], false])
   expect(at.live[0]!.driver.whyNoOwner(at.key('ninth'))).toMatch(/^needs cpu=1: peer-\d\d has 0 of 2 left/)
   await at.mesh.await(at.runtimes.get(at.head)!.delete('Ledger', 'w0'))
@@ -250,10 +258,20 @@ test('resources bound workers: the ninth waits until another is deleted, and not
 })
 
 test('a first call that fails frees the resources that it has taken', async () => {
-  class Bounded extends Worker {
-    static override readonly options: ActorOptions = { ...Worker.options, resources: { cpu: 1 } }
-  }
   await start(1, { types: [Bounded, Other], idleMs: HOUR_MS, describe: () => ({ resources: { cpu: 1 } }) })
   await expect(at.mesh.await(send('first', 'fail'))).rejects.toThrow('no data')
   expect(await at.mesh.await(send('second', 'step'), 10_000)).toBe(1)
+})
+
+test('[waiting-for-room-runs-long] a controller runs more long jobs than there are cores, one after the other', async () => {
+  await start(1, { types: [Bounded, Other], describe: () => ({ resources: { cpu: 1 } }) })
+  const pool = at.runtimes.get(CALLER)!.call('WideLedger', 'wide', 'pool', [namesOf('w', 3)], {})
+  await at.mesh.await(pool, 150_000)
+  expect([...begun.values()]).toEqual([1, 1, 1])
+})
+
+test('a call does not wait beyond its 30 seconds for resources that no peer offers', async () => {
+  await start(1, { types: [Bounded, Other], describe: () => ({ resources: { cpu: 0.5 } }) })
+  const call = at.runtimes.get(CALLER)!.call('Ledger', 'w', 'step', [], {})
+  await expect(at.mesh.await(call, 35_000)).rejects.toThrow('needs cpu=1')
 })

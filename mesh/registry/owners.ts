@@ -2,7 +2,9 @@
 
 import { versionAt } from '../capabilities.ts'
 import { type BootId, typeOfActor } from '../ids.ts'
+import { hasLabels } from '../placement/candidates.ts'
 import { hasRoom } from '../placement/fit.ts'
+import { Occupancy } from '../placement/occupancy.ts'
 import { followOwner } from './migrations.ts'
 import { occupantOf } from './shard-table.ts'
 import type { RegistryTable } from './state.ts'
@@ -25,11 +27,28 @@ export const neededVersion = ({ owner, segments, version = 0 }: ShardEntry): num
  * [owner-can-read-state].
  */
 export function canMoveIn(state: RegistryState, boot: BootId, shard: ShardEntry): boolean {
+  if (!hasClassFor(state, boot, shard)) return false
+  return hasRoom(occupantOf(shard), ablePeer(state, boot)!.resources, state.shards.at(boot))
+}
+
+function hasClassFor(state: RegistryState, boot: BootId, shard: ShardEntry): boolean {
   const peer = ablePeer(state, boot)
+  const type = typeOfActor(shard.key)
+  if (peer === undefined || !peer.types.includes(type)) return false
+  return versionAt(peer, type) >= neededVersion(shard)
+}
+
+/** Whether the shard has no owner only because other actors hold the resources that it needs. */
+export function awaitsRoom(state: RegistryState, shard: ShardEntry): boolean {
   const occupant = occupantOf(shard)
-  if (peer === undefined || !peer.types.includes(occupant.type)) return false
-  if (versionAt(peer, occupant.type) < neededVersion(shard)) return false
-  return hasRoom(occupant, peer.resources, state.shards.at(boot))
+  if (shard.owner !== null || occupant.placement?.resources === undefined) return false
+  const largeEnough = [...state.peers.values()].filter(
+    ({ boot, labels, resources }) =>
+      hasClassFor(state, boot, shard) &&
+      hasLabels(labels, shard.options.labels) &&
+      hasRoom(occupant, resources, new Occupancy()),
+  )
+  return largeEnough.length > 0 && !largeEnough.some(({ boot }) => canMoveIn(state, boot, shard))
 }
 
 /** The shard's owner has too old a class for the shard's state version [owner-can-read-state]. */

@@ -4,6 +4,7 @@
 import { capabilityAt } from '../../../mesh/capabilities.ts'
 import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
+import { awaitsRoom } from '../../../mesh/registry/owners.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { UnknownTypeError } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
@@ -35,6 +36,10 @@ export function locate(mesh: MeshHandle, key: ActorKey): Located {
     cause === '' ? 'it has no owner at the moment; the head is choosing one' : `it has no owner: ${cause}`
   return { kind: 'nowhere', shard, why }
 }
+
+/** Whether the shard will get an owner once another actor is deleted [waiting-for-room-runs-long]. */
+export const isQueuedForRoom = (mesh: MeshHandle, shard: ShardEntry | undefined): boolean =>
+  shard !== undefined && awaitsRoom(mesh.registry!, shard) && missingRegistryReplicas(mesh).length === 0
 
 export function notConnected(mesh: MeshHandle, owner: BootId): string {
   const why = `its host ${knownNames(mesh)(peerOfBoot(owner))} is not connected`

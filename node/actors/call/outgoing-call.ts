@@ -71,7 +71,7 @@ import type { CallIdentity } from './call-numbers.ts'
 import type { CallServices } from './call-services.ts'
 import type { Listener } from './exchange.ts'
 import { nameOfCall } from './keys.ts'
-import { locate, notConnected } from './locate.ts'
+import { isQueuedForRoom, locate, notConnected } from './locate.ts'
 import { DEFAULT_TIMEOUT_MS, POLL_MS } from './long-calls.ts'
 import { Outage, type Outgoing, PAUSE_MOST_MS, postponedFor, REFUSAL_PAUSE_MS } from './outage.ts'
 import type { CallScope } from './scope.ts'
@@ -408,8 +408,10 @@ export class OutgoingCall implements Waiting, Listener {
     const located = locate(this.#services.mesh, this.to)
     this.#seen = located.shard
     if (located.kind === 'unused') return this.#awaitOwner()
-    if (located.kind === 'nowhere')
+    if (located.kind === 'nowhere') {
+      if (isQueuedForRoom(this.#services.mesh, located.shard)) this.#runsLong()
       return this.#unavailable(located.why, PAUSE_MOST_MS + this.#extraPauseMs())
+    }
     await this.#deliver(located.shard, located.owner)
   }
 
@@ -530,15 +532,19 @@ export class OutgoingCall implements Waiting, Listener {
 
   #hearRunning(sent: Sent): void {
     if (this.#isAbandoned) return
-    const now = this.#services.clock.now()
+    sent.runningAt = this.#services.clock.now()
+    this.#knownOutage = undefined
+    if (!sent.isPolled) sent.pollAt = sent.runningAt // Only a `poll` renews the lease at the host.
+    this.#runsLong()
+    this.look()
+  }
+
+  #runsLong(): void {
+    if (this.#isAbandoned) return
     const isFirst = !this.isLong
     this.isLong = true
-    this.#runningAt = now
-    sent.runningAt = now
-    this.#knownOutage = undefined
-    this.#renew(now)
-    if (!sent.isPolled) sent.pollAt = now // Only a `poll` renews the lease at the host.
-    this.look()
+    this.#runningAt = this.#services.clock.now()
+    this.#renew(this.#runningAt)
     if (isFirst) this.#init.outer?.scope.waits?.onLong?.()
   }
 
