@@ -18,6 +18,7 @@ import { shapes } from './cases/shapes.ts'
 import { activation, spawn } from './cases/spawn.ts'
 import { type StackOptions, stack } from './cases/stack.ts'
 import { start } from './cases/start.ts'
+import { training } from './cases/training.ts'
 import { watchers } from './cases/watchers.ts'
 import { workflows } from './cases/workflows.ts'
 import { gigabytes } from './data/gigabytes.ts'
@@ -57,6 +58,7 @@ export const allCases = (
     'bench/large-state.ts',
   ]),
   largeCalls,
+  training,
   peersCalls,
   peersDurable,
   peersRecovery,

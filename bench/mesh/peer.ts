@@ -10,6 +10,7 @@ import { drive, each, type Load, offer, type Plan, payload } from '../harness/dr
 import { type Measured, measured } from '../harness/statistics.ts'
 import * as actors from './actors.ts'
 import * as shapedActors from './shaped-actors.ts'
+import { Trainer } from './trainer.ts'
 
 export { slowDisk } from '../../testnet/disk/slow.ts'
 
@@ -41,7 +42,7 @@ const until = async (
 
 /** Resolves with the peer's ID. */
 export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Promise<string> {
-  node = await createNode({ keep: true, ...options, actors: { ...actors, ...shapedActors } })
+  node = await createNode({ keep: true, ...options, actors: { ...actors, ...shapedActors, Trainer } })
   return node.peerId
 }
 

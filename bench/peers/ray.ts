@@ -8,8 +8,7 @@ import type { Plan } from '../harness/drive.ts'
 import type { Measured } from '../harness/statistics.ts'
 import { Foreign, versionOf } from './foreign.ts'
 
-const PROGRAM = fileURLToPath(new URL('./ray/echo.py', import.meta.url))
-export const RAY_HOW = 'pip install ray; PYTHON=<interpreter that has it>'
+export const RAY_HOW = 'pip install ray numpy; PYTHON=<interpreter that has it>'
 
 export interface Ray {
   readonly version: string
@@ -19,16 +18,25 @@ export interface Ray {
   restart(): Promise<Measured>
 }
 
-export async function startRay(bench: Bench): Promise<Ray | undefined> {
+/** Starts a program of the folder `ray/`. Undefined if Ray is not installed. */
+export async function startRayProgram(bench: Bench, file: string) {
   const python = process.env['PYTHON'] ?? 'python3'
   if (versionOf(python, ['-c', 'import ray; print(ray.__version__)']) === undefined) return undefined
   const directory = bench.directory()
   const quiet = { RAY_TMPDIR: directory, RAY_USAGE_STATS_ENABLED: '0', RAY_DEDUP_LOGS: '0' }
-  const ray = Foreign.start(bench, python, [PROGRAM], quiet)
-  const { ray: version } = await ray.answer<{ readonly ray: string }>()
+  const path = fileURLToPath(new URL(`./ray/${file}`, import.meta.url))
+  const program = Foreign.start(bench, python, [path], quiet)
+  const { ray: version } = await program.answer<{ readonly ray: string }>()
+  return { program, directory, version: `Ray ${version}` }
+}
+
+export async function startRay(bench: Bench): Promise<Ray | undefined> {
+  const started = await startRayProgram(bench, 'echo.py')
+  if (started === undefined) return undefined
+  const { program: ray, directory, version } = started
   let restarts = 0
   return {
-    version: `Ray ${version}`,
+    version,
     sync: ({ bytes, forMs }) => ray.ask(`sync ${bytes} ${forMs}`),
     async: ({ inFlight, bytes, forMs }, actors) => ray.ask(`async ${inFlight} ${bytes} ${forMs} ${actors}`),
     restart: () => ray.ask(`restart ${join(directory, `kept-${restarts++}`)}`),

@@ -1,0 +1,40 @@
+// A long computation over 8 MB of weights, as a plain function and as an actor in a thread.
+
+import { appendFileSync } from 'node:fs'
+import { Actor, type ActorOptions } from '../../node/index.ts'
+
+export const WEIGHTS = 1_000_000
+export const CHECKPOINT_EVERY = 10
+
+export interface Training {
+  readonly steps: number
+  /** How often a step goes over the weights. */
+  readonly passes: number
+  /** A file that gets a line whenever a step begins: its number, the process, and the wall-clock time. */
+  readonly trace: string
+}
+
+/** Changes every weight, to values that do not compress. */
+export function takeStep(weights: Float64Array, step: number, { passes, trace }: Training): void {
+  appendFileSync(trace, `${step} ${process.pid} ${Date.now()}\n`)
+  for (let pass = 0; pass < passes; pass++) descend(weights, step + pass)
+}
+
+function descend(weights: Float64Array, target: number): void {
+  for (let i = 0; i < weights.length; i++) weights[i]! -= 0.001 * (weights[i]! - (target + i))
+}
+
+export const sumOf = (weights: Float64Array): number => weights.reduce((sum, weight) => sum + weight)
+
+export class Trainer extends Actor {
+  static readonly options: ActorOptions = { isolation: { worker: import.meta.url } }
+  override state = { step: 0, weights: new Float64Array(WEIGHTS) }
+
+  async train(training: Training): Promise<number> {
+    while (this.state.step < training.steps) {
+      takeStep(this.state.weights, this.state.step, training)
+      if (++this.state.step % CHECKPOINT_EVERY === 0) await this.checkpoint()
+    }
+    return sumOf(this.state.weights)
+  }
+}
