@@ -13,7 +13,11 @@ export function freeBuffer({ buffer, byteLength }: Uint8Array): void {
 /** Smaller buffers may be parts of a pool. */
 const OWN_BUFFER_BYTES = 64 * 1024
 
-/** The same for the output of an encoder or a compressor. If that is large, the rest of its buffer is only spare room. */
-export function freeOutput({ buffer, length }: Uint8Array): void {
-  if (length >= OWN_BUFFER_BYTES) freeBuffer(new Uint8Array(buffer))
+/** For the output of an encoder or a compressor. If that is large, the rest of its buffer is only spare room. */
+export const hasOwnBuffer = (output: Uint8Array): output is Uint8Array<ArrayBuffer> =>
+  output.length >= OWN_BUFFER_BYTES
+
+/** Like {@link freeBuffer}, for such output. */
+export function freeOutput(output: Uint8Array): void {
+  if (hasOwnBuffer(output)) freeBuffer(new Uint8Array(output.buffer))
 }

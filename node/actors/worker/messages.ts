@@ -2,6 +2,7 @@
 // data, which structured cloning preserves. Messages of one side arrive in the order in which they were sent.
 
 import type { MessagePort } from 'node:worker_threads'
+import { hasOwnBuffer } from '../../../checkpoint/free-buffer.ts'
 import type { Referent } from '../../../checkpoint/records/reference.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
@@ -186,6 +187,10 @@ export const isClaimed = (claim: Claim): boolean => Atomics.load(claim, 0) === 1
 
 /** A copy in a buffer of its own, to be transferred. Cloning a view would copy the whole buffer behind it. */
 export const own = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Array(bytes)
+
+/** Like {@link own}, for the output of an encoder that nothing else uses. Megabytes are transferred without a copy. */
+export const ownOutput = (output: Uint8Array): Uint8Array<ArrayBuffer> =>
+  hasOwnBuffer(output) ? output : own(output)
 
 /** The buffers to transfer with a message; see {@link own}. */
 export const moved = (...all: readonly (Uint8Array<ArrayBuffer> | undefined)[]): ArrayBuffer[] =>

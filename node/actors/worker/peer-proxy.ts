@@ -38,7 +38,14 @@ import type { TypeInfo } from '../type/type-info.ts'
 import { NOBODY, refusePresence } from '../watch/presence.ts'
 import { Reader, type ReaderInit } from '../watch/reader.ts'
 import type { AnswerTo } from './messages.ts'
-import { type Calling, type FromWorker, moved, own, type SyncRequest, type ToWorker } from './messages.ts'
+import {
+  type Calling,
+  type FromWorker,
+  moved,
+  ownOutput,
+  type SyncRequest,
+  type ToWorker,
+} from './messages.ts'
 import { followRelayed } from './watches.ts'
 
 /** The connection of a worker to the thread that started it. */
@@ -158,7 +165,7 @@ export class PeerProxy {
   }
 
   async checkpoint(run: number, change: Uint8Array | undefined): Promise<void> {
-    const patches = change && own(change)
+    const patches = change && ownOutput(change)
     await this.#request({ t: 'checkpoint', call: this.#next++, run, patches }, moved(patches))
   }
 
@@ -191,7 +198,7 @@ export class PeerProxy {
       info,
       workflows: {
         start: (id, method, values) => {
-          const args = own(encodeArguments(values, `${info.name}.${method}`))
+          const args = ownOutput(encodeArguments(values, `${info.name}.${method}`))
           return ask({ t: 'start', run, id, method, args }) as boolean
         },
         cancel: (id) => ask({ t: 'cancel', run, id }) as boolean,
@@ -200,7 +207,7 @@ export class PeerProxy {
       // References make one-way calls, and send them themselves.
       send: () => {},
       set: (id, when, method, values) => {
-        const args = own(encodeArguments(values, `${info.name}.${method}`))
+        const args = ownOutput(encodeArguments(values, `${info.name}.${method}`))
         return ask({ t: 'set', run, id, when, method, args }) as string
       },
       deleteSelf: () => void ask({ t: 'deleteSelf', run }),
@@ -296,7 +303,7 @@ export class PeerProxy {
       run: this.#runOfNow(),
       target,
       method,
-      args: own(encodeArguments(args, `${target.type}/${target.name}.${method}`)),
+      args: ownOutput(encodeArguments(args, `${target.type}/${target.name}.${method}`)),
       options: {
         ...(timeoutMs === undefined ? {} : { timeoutMs }),
         ...(maxRetries === undefined ? {} : { maxRetries }),

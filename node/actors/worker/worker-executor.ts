@@ -32,6 +32,7 @@ import {
   moved,
   newClaim,
   own,
+  ownOutput,
   type ToWorker,
   takeClaim,
 } from './messages.ts'
@@ -155,7 +156,7 @@ class WorkerExecutor implements Executor {
     const pieces = isInitial ? undefined : encodePieces(copy.state)
     copy.hold()
     for (let piece = pieces?.next(); piece !== undefined && piece.done !== true; ) {
-      const bytes = own(piece.value)
+      const bytes = ownOutput(piece.value)
       this.#post({ t: 'piece', bytes }, moved(bytes))
       piece = pieces?.next()
       if (piece?.done !== true) await this.#settings.pause()

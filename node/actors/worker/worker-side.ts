@@ -1,6 +1,7 @@
 // The worker's side of an executor. Runs methods for the peer's thread, on the states that it gets from there
 // [states-in-commit-order].
 
+import { freeBuffer } from '../../../checkpoint/free-buffer.ts'
 import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { Builder } from '../../../checkpoint/records/pieces.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
@@ -19,7 +20,7 @@ import { UnfitState } from '../execute/migration.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import { ActorTypes } from '../type/known-types.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { moved, own, type ToWorker, takeClaim } from './messages.ts'
+import { moved, ownOutput, type ToWorker, takeClaim } from './messages.ts'
 import { type Line, PeerProxy } from './peer-proxy.ts'
 import { readingObject } from './reading-object.ts'
 import type { WorkerSideStart } from './thread.ts'
@@ -136,6 +137,7 @@ export class WorkerSide {
 
   #changed(change: ToWorker & { readonly t: 'changed' }): void {
     this.#copies.apply(change.patches, this.#peer.makeRef, change.bytes)
+    freeBuffer(change.patches)
     this.#bytes = change.bytes
     this.#spare = undefined
     this.#executor.changed(this.#version())
@@ -234,8 +236,8 @@ export class WorkerSide {
     if (!this.#workflows.has(run)) this.#cancellations.delete(run)
     if (outcome === undefined) return this.#post({ t: 'needsObject', run }, [])
     if ('error' in outcome) return this.#post({ t: 'done', run, outcome }, [])
-    const result = own(outcome.result)
-    const patches = outcome.patches && own(outcome.patches)
+    const result = ownOutput(outcome.result)
+    const patches = outcome.patches && ownOutput(outcome.patches)
     this.#post({ t: 'done', run, outcome: { ...outcome, result, patches } }, moved(result, patches))
   }
 }
