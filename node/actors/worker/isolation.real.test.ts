@@ -30,7 +30,10 @@ import {
 } from '../test-support/isolated.ts'
 import { Shape as NewerShape } from '../test-support/isolated-newer.ts'
 import { Shape } from '../test-support/isolated-older.ts'
+import { PARAMETERS, Server, ServerInThread, ServerWithFields } from '../test-support/parameter-servers.ts'
 import { ENDED_FLOWS, Note, PLACES } from '../test-support/querying.ts'
+
+const SERVERS = { Server, ServerInThread, ServerWithFields }
 
 let node: MeshNode
 let dataDir: string
@@ -47,7 +50,19 @@ beforeAll(async () => {
   dataDir = await mkdtemp(join(tmpdir(), 'isolation-'))
   node = await createNode({
     dataDir,
-    actors: { Isolated, Here, Plain, Doomed, Hollow, Fields, FieldsHere, Working, Streaming, Note },
+    actors: {
+      Isolated,
+      Here,
+      Plain,
+      Doomed,
+      Hollow,
+      Fields,
+      FieldsHere,
+      Working,
+      Streaming,
+      Note,
+      ...SERVERS,
+    },
   })
 })
 afterAll(async () => {
@@ -219,6 +234,32 @@ test('a state in its own fields survives the thread', async () => {
   await actor.add('a', 5)
   await failure(actor.with({ maxRetries: 0 }).exit())
   expect(await actor.look()).toEqual({ total: 5, seen: [['a', 5]], starts: [true] })
+})
+
+describe('large typed arrays, which pass threads without copies and are patched in place', () => {
+  const dense = new Float32Array(PARAMETERS).fill(1)
+  const sparse = dense.map((_, at) => (at % 30_000 === 0 ? 100 : 0))
+  /** After so many gradients of each kind. */
+  const isAfter = (weights: Float32Array, denses: number, sparses: number): boolean =>
+    weights.length === PARAMETERS && weights.every((weight, at) => weight === denses + sparses * sparse[at]!)
+
+  test.each(Object.entries(SERVERS))(
+    '%s keeps its weights through checkpoints, a throw and a restart',
+    async (_, type) => {
+      const server = node.actor(type, 'one')
+      const first = await server.push(dense, 3)
+      const watch = server.watch.pull()[Symbol.asyncIterator]()
+      const seen = (await watch.next()).value
+      expect(isAfter(await server.push(sparse, 1), 3, 1)).toBe(true)
+      expect(isAfter((await watch.next()).value, 3, 1)).toBe(true)
+      await watch.return?.()
+      await expect(server.push(sparse, 3, true)).rejects.toThrow('diverged')
+      expect(isAfter(await server.pull(), 3, 3)).toBe(true)
+      await node.restartActor(type, 'one')
+      expect(isAfter(await server.push(sparse, 2), 3, 5)).toBe(true)
+      expect([isAfter(first, 3, 0), isAfter(seen, 3, 0)]).toEqual([true, true])
+    },
+  )
 })
 
 test('a migrated state, after a crash', async () => {
