@@ -38,6 +38,7 @@ const LONG_SIDE_BY_SIDE = [
 const LONG_MESHES = [
   'cli/{archive,check,node-http,process,rescue,self-restore,servers}.test.ts',
   'cli/{actors/migrate,actors/restore,members/members,testnet/*}.test.ts',
+  'examples/training.test.ts',
   'node/**/*.real.test.ts',
   'node/attach/*.test.ts',
   'node/ops/dash/{dash,states}.test.ts',

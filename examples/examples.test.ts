@@ -1,4 +1,4 @@
-// Runs each example like a user, and its actors under kill -9.
+// Runs each example like a user.
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { createTestnet } from '../testnet/testnet.ts'
+import { initialWeights, learn, lossOf } from './model.ts'
 
 const path = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
 
@@ -18,50 +18,22 @@ function runProgram(argv: readonly string[]): Promise<string> {
   })
 }
 
-test('immortal-actor.ts: the eleventh value comes on top of the ten before its host stopped', async () => {
-  expect(await runProgram([path('./immortal-actor.ts')])).toMatch(
-    /^10 values processed on peer-\d; peer-\d is killed now\nprocessed 11, total 66, restored: true\n$/,
+test('immortal-actor.ts: the training goes on through kill -9 of its host, to the loss of a plain loop', async () => {
+  const weights = initialWeights()
+  for (let step = 0; step < 2000; step++) learn(weights, step)
+  const out = await runProgram([path('./immortal-actor.ts')])
+  const [, killed] = /^kill -9 of (peer-\d)$/m.exec(out)!
+  const progress = [...out.matchAll(/^(peer-\d): step (\d+)/gm)]
+  const steps = progress.map(([, , step]) => Number(step))
+  expect(steps).toEqual(steps.toSorted((a, b) => a - b))
+  expect(progress.some(([, peer, step]) => peer !== killed && Number(step) < 2000)).toBe(true)
+  expect(out).toContain(`one call, one answer: loss ${lossOf(weights)}\n`)
+})
+
+test('worker-controller.ts: a kill of the controller’s host does not change the result', async () => {
+  expect(await runProgram([path('./worker-controller.ts')])).toMatch(
+    /^undisturbed: loss (0\.000\d+)\nkill -9 of .*\ndisturbed: {3}loss \1\n$/,
   )
-})
-
-test('ImmortalActor survives kill -9 of its host, again and again', async () => {
-  const net = await createTestnet(4, {
-    teardown: onTestFinished,
-    actors: new URL('./immortal-actor.ts', import.meta.url).href,
-  })
-  let total = 0
-  for (let round = 1; round <= 3; round += 1) {
-    for (let value = 1; value <= 5; value += 1) {
-      total += value
-      const up = net.peers.find((peer) => peer.state.kind === 'running')!
-      expect(await net.call(up.number, 'ImmortalActor', 'one', 'process', [value])).toMatchObject({ total })
-    }
-    const host = await net.hostOf('ImmortalActor', 'one')
-    await net.kill(host)
-    const survivor = net.peers.find((peer) => peer.state.kind === 'running')!
-    expect(await net.call(survivor.number, 'ImmortalActor', 'one', 'story')).toEqual({
-      restarts: round,
-      restored: true,
-    })
-    await net.start(host)
-    await net.settled()
-  }
-})
-
-test('worker-controller.ts: both ways complete the task with every state restored', async () => {
-  const out = await runProgram([path('./worker-controller.ts')])
-  expect(out).toContain('a worker died: new workers')
-  expect(out).toContain('as in the origin: 30 300 3000 30000\n')
-  expect(out).toContain('without any of it: 30 300 3000 30000\n')
-})
-
-test('checkpoint-ways.ts: four ways, each with everything after the end of its host', async () => {
-  const out = await runProgram([path('./checkpoint-ways.ts')])
-  const ways = ['on disks', 'on more disks', 'in the kv store', 'in an actor on the head']
-  expect(out.split('\n').map((line) => line.split(', after')[0])).toEqual([
-    ...ways.map((way) => `${way}: 66`),
-    '',
-  ])
 })
 
 test('http-app.ts: a cart survives kill -9 of one of three instances', async () => {

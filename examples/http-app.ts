@@ -10,7 +10,7 @@
 
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import { Actor, createNode, MeshError, type MeshNode } from 'actor-mesh'
-import { isProgram, print } from './local-mesh.ts'
+import { isProgram, print } from './program.ts'
 
 export class Cart extends Actor<{ items: Record<string, number> }> {
   override state = { items: {} as Record<string, number> }

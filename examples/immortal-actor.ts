@@ -1,53 +1,63 @@
-// Ray's "ImmortalActor", without its checkpoint code. There, the class looks for a pickle file when it is made, has
-// to write it now and then, and loses it with the machine. Here, `state` is all there is: each call's change is on three
-// peers before the call is answered, and the actor's next host starts with it.
+// Ray's "ImmortalActor" trains a model, and its host is killed halfway. In Ray, the class writes a pickle file, looks
+// for that file when it is made, and loses it with the machine. Here, a checkpoint is on the disks of other peers, and
+// one of those goes on with the call.
 //
 //   node examples/immortal-actor.ts
 //   mesh node --actors examples/immortal-actor.ts     to run it on peers of your own
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Actor } from 'actor-mesh'
 import { createTestnet } from 'actor-mesh/testnet'
-import { isProgram, print } from './local-mesh.ts'
+import { initialWeights, learn, lossOf } from './model.ts'
+import { isProgram, print } from './program.ts'
 
-interface MyState {
-  processed: number
-  total: number
-}
+export class ImmortalActor extends Actor {
+  static readonly options = { isolation: 'worker', readOnly: ['progress'] } as const
+  override state = { step: 0, weights: initialWeights() }
 
-export class ImmortalActor extends Actor<MyState> {
-  // These are the defaults: restart for ever, retry a call until its time-out. A retried call takes effect once.
-  static readonly options = { maxRestarts: -1, maxRetries: -1 } as const
-
-  override state = { processed: 0, total: 0 }
-
-  process(value: number): MyState {
-    this.state.processed += 1
-    this.state.total += value
-    return this.state
+  /** Trains until the model has had `steps` steps in all. After a crash, this runs again from the last checkpoint. */
+  async train(steps: number): Promise<number> {
+    while (this.state.step < steps) {
+      learn(this.state.weights, this.state.step)
+      this.state.step += 1
+      if (this.state.step % 100 === 0) await this.checkpoint()
+    }
+    return lossOf(this.state.weights)
   }
 
-  /** Where it is and what it went through. */
-  story(): { readonly restarts: number; readonly restored: boolean } {
-    return { restarts: this.context.restarts, restored: this.context.restored }
+  /** Shows the last checkpoint while `train` runs. */
+  progress(): { step: number; loss: number } {
+    return { step: this.state.step, loss: lossOf(this.state.weights) }
   }
 }
 
-export async function main(): Promise<MyState> {
-  const net = await createTestnet(4, { actors: import.meta.url })
+const STEPS = 2000
+
+async function main(): Promise<void> {
+  const net = await createTestnet(3, { actors: import.meta.url })
   try {
-    const immortal = net.actor(0, ImmortalActor, 'one')
-    for (let value = 1; value <= 10; value += 1) await immortal.process(value)
+    await net.createActor(0, 'ImmortalActor', 'one')
+    const firstHost = await net.hostOf('ImmortalActor', 'one')
+    const caller = (firstHost + 1) % 3
+    const immortal = net.actor(caller, ImmortalActor, 'one')
 
-    const host = await net.hostOf('ImmortalActor', 'one')
-    print(`10 values processed on peer-${host}; peer-${host} is killed now`)
-    await net.kill(host)
+    const showProgressUntil = async (goal: number): Promise<void> => {
+      for (let shown = 0; shown < goal; await sleep(300)) {
+        const { step, loss } = await immortal.progress()
+        const host = await net.hostOf('ImmortalActor', 'one')
+        if (step > shown) print(`peer-${host}: step ${step}, loss ${loss.toExponential(1)}`)
+        shown = step
+      }
+    }
+    const killHalfway = async (): Promise<void> => {
+      await showProgressUntil(STEPS / 2)
+      print(`kill -9 of peer-${firstHost}`)
+      await net.kill(firstHost)
+      await showProgressUntil(STEPS)
+    }
 
-    // The caller may have been the host: then another peer calls on.
-    const again = net.actor(host === 0 ? 1 : 0, ImmortalActor, 'one')
-    const result = await again.process(11)
-    const { restored } = await again.story()
-    print(`processed ${result.processed}, total ${result.total}, restored: ${restored}`)
-    return result
+    const [loss] = await Promise.all([immortal.train(STEPS), killHalfway()])
+    print(`one call, one answer: loss ${loss}`)
   } finally {
     await net.close()
   }

@@ -1,142 +1,88 @@
-// Ray's other pattern: a controller that fetches its workers' states before each task. If a worker fails, the
-// controller makes new workers, loads the states into them, and tries again. The same program is here, followed by what
-// is still necessary of it.
+// Ray's other pattern: a controller and its workers. In each round, four workers train the same model on different
+// samples, and the controller takes the average of their weights.
+//
+// In Ray, the controller fetches the workers' states before each round. If one worker fails, it makes new workers, loads
+// the states into them, and repeats the round. Nothing saves the controller itself. Here, each actor saves its own progress.
 //
 //   node examples/worker-controller.ts
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Actor, ActorDiedError, type ActorRef, ActorUnavailableError, type MeshNode } from 'actor-mesh'
-import { isProgram, print, startLocalMesh } from './local-mesh.ts'
+import { Actor } from 'actor-mesh'
+import { createTestnet } from 'actor-mesh/testnet'
+import { initialWeights, learn, lossOf } from './model.ts'
+import { isProgram, print } from './program.ts'
 
-interface WorkerState {
-  tasks: number
-  total: number
-}
-type Task = readonly number[]
+export const WORKERS = 4
+export const STEPS_PER_ROUND = 100
+export const STEPS_PER_CHECKPOINT = 10
 
-/** Leaves time for a fault in the middle of a task. A kill takes two commits of the head. */
-const STEP_MS = 100
+export class Worker extends Actor {
+  static readonly options = { isolation: 'worker' } as const
+  override state = { job: '', step: 0, weights: initialWeights() }
 
-/** Slowly adds up its part of each task. */
-export class Worker extends Actor<WorkerState> {
-  override state = { tasks: 0, total: 0 }
+  /** Trains `weights` on the batches that begin with `firstBatch`. */
+  async train(weights: Float64Array, firstBatch: number): Promise<Float64Array> {
+    // A call that goes on after a crash has the same key, and must keep its progress.
+    const job = this.context.idempotencyKey
+    if (this.state.job !== job) this.state = { job, step: 0, weights }
 
-  async performTask(part: Task): Promise<number> {
-    let sum = 0
-    for (const value of part) {
-      await sleep(STEP_MS)
-      sum += value
+    while (this.state.step < STEPS_PER_ROUND) {
+      learn(this.state.weights, firstBatch + this.state.step)
+      this.state.step += 1
+      if (this.state.step % STEPS_PER_CHECKPOINT === 0) await this.checkpoint()
     }
-    this.state.tasks += 1
-    this.state.total += sum
-    return this.state.total
-  }
-
-  getState(): WorkerState {
-    return this.state
-  }
-
-  loadState(state: WorkerState): void {
-    this.state = state
+    return this.state.weights
   }
 }
 
-/** Is not started again after the loss of its host, which is Ray's default. */
-export class MortalWorker extends Worker {
-  static readonly options = { maxRestarts: 0, maxRetries: 0 } as const
-}
+export class Controller extends Actor {
+  static readonly options = { readOnly: ['round'] } as const
+  override state = { round: 0, weights: initialWeights() }
 
-/** Ray's controller, method by method. */
-export class Controller {
-  readonly #node: MeshNode
-  #generation = 0
-  #workers: readonly ActorRef<MortalWorker>[] = []
-
-  constructor(node: MeshNode) {
-    this.#node = node
-  }
-
-  createWorkers(count: number): void {
-    this.#generation += 1
-    this.#workers = Array.from({ length: count }, (_, i) =>
-      this.#node.actor(MortalWorker, `generation-${this.#generation}-${i}`),
-    )
-  }
-
-  async performTaskWithFaultTolerance(
-    maxRetries: number,
-    parts: readonly Task[],
-  ): Promise<readonly number[] | undefined> {
-    for (let attempt = 0; attempt < maxRetries; attempt += 1) {
-      const states = await Promise.all(this.#workers.map((worker) => worker.getState()))
-      const result = await this.#performTaskOnAllWorkers(parts)
-      if (result !== undefined) return result
-      print('a worker died: new workers, with the states from before the task')
-      this.createWorkers(this.#workers.length)
-      await Promise.all(this.#workers.map((worker, i) => worker.loadState(states[i]!)))
+  /** Trains until the model has had `rounds` rounds in all. */
+  async train(rounds: number): Promise<Float64Array> {
+    while (this.state.round < rounds) {
+      const { round, weights } = this.state
+      // If this controller's host dies, the next one makes the same calls, and waits for the workers' first runs.
+      const results = await Promise.all(
+        Array.from({ length: WORKERS }, (_, n) => {
+          const worker = this.context.actor(Worker, `${this.context.name}-${n}`)
+          return worker.train(weights, (round * WORKERS + n) * STEPS_PER_ROUND)
+        }),
+      )
+      this.state.weights = weights.map((_, i) => results.reduce((sum, each) => sum + each[i]!, 0) / WORKERS)
+      this.state.round += 1
+      await this.checkpoint()
     }
-    return undefined
+    return this.state.weights
   }
 
-  /** Resolves with undefined if a worker was lost. Other errors come from the task. */
-  async #performTaskOnAllWorkers(parts: readonly Task[]): Promise<readonly number[] | undefined> {
-    const outcomes = await Promise.allSettled(
-      this.#workers.map((worker, i) => worker.performTask(parts[i] ?? [])),
-    )
-    const failures = outcomes
-      .filter((outcome) => outcome.status === 'rejected')
-      .map(({ reason }) => reason as unknown)
-    const own = failures.find(
-      (error) => !(error instanceof ActorDiedError || error instanceof ActorUnavailableError),
-    )
-    if (own !== undefined) throw own
-    if (failures.length > 0) return undefined
-    return outcomes.map((outcome) => (outcome as PromiseFulfilledResult<number>).value)
+  /** The number of finished rounds. */
+  round(): number {
+    return this.state.round
   }
 }
 
-/** The same task with workers that outlive their hosts: no getState, no loadState, no retry loop, no new workers. */
-export function performTask(workers: readonly ActorRef<Worker>[], parts: readonly Task[]): Promise<number[]> {
-  return Promise.all(workers.map((worker, i) => worker.performTask(parts[i] ?? [])))
-}
+const ROUNDS = 4
 
-const PARTS: readonly Task[] = [
-  [1, 2, 3, 4, 5],
-  [10, 20, 30, 40, 50],
-  [100, 200, 300, 400, 500],
-  [1000, 2000, 3000, 4000, 5000],
-]
-
-/** Runs `work`, and `disturb` in the middle of it. */
-async function during<Result>(work: Promise<Result>, disturb: () => Promise<void>): Promise<Result> {
-  const [result] = await Promise.all([work, sleep(2 * STEP_MS).then(disturb)])
-  return result
-}
-
-export async function main(): Promise<{
-  readonly origin: readonly number[]
-  readonly here: readonly number[]
-}> {
-  const mesh = await startLocalMesh(5, { Worker, MortalWorker })
+async function main(): Promise<void> {
+  const net = await createTestnet(3, { actors: import.meta.url })
   try {
-    const node = mesh.nodes[0]!
-    const controller = new Controller(node)
-    controller.createWorkers(PARTS.length)
-    await controller.performTaskWithFaultTolerance(3, PARTS)
-    const origin = await during(controller.performTaskWithFaultTolerance(3, PARTS), () =>
-      node.deleteActor('MortalWorker', 'generation-1-0', { force: true, keepName: true }),
-    )
-    print(`as in the origin: ${origin?.join(' ')}`)
+    const undisturbed = await net.actor(0, Controller, 'calm').train(ROUNDS)
+    print(`undisturbed: loss ${lossOf(undisturbed)}`)
 
-    const workers = PARTS.map((_, i) => node.actor(Worker, `worker-${i}`))
-    await performTask(workers, PARTS)
-    const here = await during(performTask(workers, PARTS), () =>
-      node.restartActor('Worker', 'worker-0', { force: true }),
-    )
-    print(`without any of it: ${here.join(' ')}`)
-    return { origin: origin ?? [], here }
+    await net.createActor(0, 'Controller', 'rough')
+    const host = await net.hostOf('Controller', 'rough')
+    const controller = net.actor((host + 1) % 3, Controller, 'rough')
+    const killEarly = async (): Promise<void> => {
+      while ((await controller.round()) < 1) await sleep(20)
+      await net.kill(host)
+      print(`kill -9 of peer-${host}, the controller's host`)
+    }
+    const [disturbed] = await Promise.all([controller.train(ROUNDS), killEarly()])
+    print(`disturbed:   loss ${lossOf(disturbed)}`)
   } finally {
-    await mesh.close()
+    await net.close()
   }
 }
 

@@ -108,11 +108,11 @@ test.each(documents.flatMap(({ programs }) => programs))('$path: $name', async (
 })
 
 test('a document at the root finds its imports and claims too', () => {
-  const text = "```ts run=a\nimport { a } from './examples/local-mesh.ts'\na() // → 1\n```"
+  const text = "```ts run=a\nimport { a } from './examples/program.ts'\na() // → 1\n```"
   const [program] = snippetsOf(text, 'README.md', () => 'dist/x/README/a').programs
   expect(program!.files.get('main.ts')!.split('\n')).toEqual([
     "import * as claims from '../../../../test/claims.ts'",
-    "import { a } from '../../../../examples/local-mesh.ts'",
+    "import { a } from '../../../../examples/program.ts'",
     'claims.equal(3, a(), 1)',
   ])
 })
