@@ -47,8 +47,8 @@ export class Ledger extends Actor<LedgerState> {
   }
   /** Always durable, even if the type's other answers can be lost. */
   async addAndSave(token: string): Promise<Seen> {
+    await this.checkpoint() // A method that has taken one is answered only when its last record is durable.
     this.state.tokens.push(token)
-    await this.checkpoint()
     return this.#seen()
   }
   all(): Listed {

@@ -136,6 +136,8 @@ export interface Progress {
   readonly dropsResult?: true | undefined
   /** In the run of an alarm: what becomes of that alarm when the method returns. */
   readonly ofAlarm?: TaskQueueChange | undefined
+  /** A restore has replaced the state of the checkpoint, so the next run fails at once. */
+  readonly isReplaced?: true | undefined
 }
 
 /**
@@ -375,6 +377,7 @@ const progress = object<Progress>({
   deadline: optional(time),
   dropsResult: optional(oneOf(true)),
   ofAlarm: optional((value) => taskQueueChange(value)),
+  isReplaced: optional(oneOf(true)),
 })
 const decision = [count, name, list(name), count]
 export const rowMoves = list(tuple<IndexMoves>(name, name, list(name), list(name)))
@@ -664,7 +667,9 @@ export class TaskQueue {
       case 'checkpoint': {
         const [, id, until, progress] = change
         const entry = this.call(id)
-        if (entry) this.#calls?.set(id, { ...entry, until, progress })
+        // Only a retry goes on from a checkpoint without a number, and that brings the arguments.
+        const args = progress.n === 0 && { args: new Uint8Array() }
+        if (entry) this.#calls?.set(id, { ...entry, ...args, until, progress })
         this.#raise(progress.n)
         break
       }

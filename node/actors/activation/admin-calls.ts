@@ -35,7 +35,7 @@ import {
   type Replacement,
   replacementIn,
   replacing,
-  withAlarms,
+  tasksOfRestore,
 } from './system-calls.ts'
 
 interface Parts {
@@ -144,7 +144,7 @@ function replace(job: Job, { log, services }: Parts, replacement: Replacement, p
   }
   if (target.absence === 'provisional') target.create()
   const changes = [
-    ...withAlarms(target.taskQueue, replacement),
+    ...tasksOfRestore(target.taskQueue, replacement),
     ['health', forgiven(target.taskQueue.health)] as const,
   ]
   const line = lineOfRestore(target, services)

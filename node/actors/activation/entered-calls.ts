@@ -15,9 +15,14 @@ import type { CallId, SettledCall } from '../../../checkpoint/records/call-table
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { type CallKey, placeOf, type SettledKey } from '../../../checkpoint/records/key-table.ts'
 import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
-import type { CallEntry, Progress, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import {
+  type CallEntry,
+  openNumberOf,
+  type Progress,
+  type TaskQueueChange,
+} from '../../../checkpoint/records/task-queue.ts'
 import { actorCaller, actorOfCaller, type CallerId } from '../../../mesh/ids.ts'
-import { hashOf, nameOfCall, seedOf } from '../call/keys.ts'
+import { hashOf, nameOfCall, seedAt, seedOf } from '../call/keys.ts'
 import { NestedCalls } from '../call/nested-calls.ts'
 import type { Rule } from '../call/repeat-rules.ts'
 import type { CallScopeInit } from '../call/scope.ts'
@@ -185,7 +190,8 @@ export class EnteredCalls {
   }
 
   /** Carries out the rule for a run that has not returned. `hearer` waits for its error. Undefined if it needs no record. */
-  threw({ frame }: Job, rule: Rule, error: ErrorFrame, hearer = frame): Ending | undefined {
+  threw(job: Job, rule: Rule, error: ErrorFrame, hearer = job.frame): Ending | undefined {
+    const { frame, resumedBy, replies, cancellation } = job
     const { record, retry } = rule
     const { key, lowWaterMarks } = frame
     const entry = this.entryOf(frame)
@@ -199,7 +205,9 @@ export class EnteredCalls {
     if (record === 'nothing') return undefined
     if (key && record === 'error for ID') return lineFor(errorKeyOf(hearer, key))
     if (key?.isSession && record === 'error') return lineFor(key) // Its client will ask for it.
-    const letter = isFromTaskQueue(frame.id) ? [this.#letter(entry, error, record === 'paused')] : []
+    const isUnheard =
+      isFromTaskQueue(frame.id) || (resumedBy && replies.size === 0 && !cancellation.isCancelled)
+    const letter = isUnheard ? [this.#letter(entry, error, record === 'paused')] : []
     if (record === 'paused') return { changes: [['interrupted', entry.id], ...letter] }
     const result = encode({ kind: 'error', error })
     const ending = key
@@ -222,18 +230,22 @@ export class EnteredCalls {
   #giveUp(entry: CallEntry, error: ErrorFrame): void {
     this.#delegate.inTurn(() => {
       if (this.#init.log.taskQueue.call(entry.id) !== entry) return
-      this.#delegate.commit([['interrupted', entry.id], this.#letter(entry, error, true)])
+      const { progress, key, ofStep } = entry
+      // Its caller's retry is refused as well, and a sender then makes a dead letter of its own.
+      const hasCaller = progress && !key && !ofStep && !this.#init.services.isGone(progress.call.caller)
+      this.#delegate.commit([
+        ['interrupted', entry.id],
+        ...(hasCaller ? [] : [this.#letter(entry, error, true)]),
+      ])
     })
   }
 
   /** The retry of a paused call resumes it, by its key or its number. That of any other is a new call. */
-  #letter(
-    { id, n, key, by, seed, method, args, version }: CallEntry,
-    error: ErrorFrame,
-    isPaused: boolean,
-  ): TaskQueueChange {
+  #letter(call: CallEntry, error: ErrorFrame, isPaused: boolean): TaskQueueChange {
+    const { id, key, by, progress, method, args, version } = call
+    const seed = progress ? seedAt(call.seed, progress.seedId) : call.seed
     const { entry, services } = this.#init
-    const resuming = key ? { key } : { resumes: { caller: this.#self, n, path: '' } }
+    const resuming = key ? { key } : { resumes: { caller: this.#self, n: openNumberOf(call), path: '' } }
     return services.taskQueue.deadLetter(this.#taskQueue.numberOf(undefined).n, {
       origin: {
         from: by && actorOfCaller(by.caller)?.actor,

@@ -76,7 +76,7 @@ import { blamedFor, isJob } from './poison-checks.ts'
 import { type ProgressParts, resume, saveProgress } from './progress.ts'
 import { earlierTries } from './reruns.ts'
 import { lineOfRestore } from './step-keys.ts'
-import { encodeWithin, endOf, endTrial, replacementIn, replacing, withAlarms } from './system-calls.ts'
+import { encodeWithin, endOf, endTrial, replacementIn, replacing, tasksOfRestore } from './system-calls.ts'
 
 /** Replaces the result of a send, which nobody gets. A target may have many senders, and remembers a call of each. */
 const NOTHING = new Uint8Array()
@@ -582,7 +582,7 @@ export class Execution {
     if (isOver()) return
     this.spoil() // the object's fields still have the former state
     const done = { result: encode(log.sequence + 1), patches, left: true }
-    this.#commit(job, done, withAlarms(log.taskQueue, replacement), replacement.did)
+    this.#commit(job, done, tasksOfRestore(log.taskQueue, replacement), replacement.did)
   }
 
   /** Throws or rejects if the executor is lost. Then this live actor is being replaced. */
@@ -665,11 +665,11 @@ export class Execution {
     const calls = job.calls!
     const entry = this.#entryOf(job)
     if (entry?.progress) resume(this.#init, job, entry, entry.progress)
-    const save: CallScopeInit['save'] = (patches) =>
+    const save: CallScopeInit['save'] = (checkpoint) =>
       saveProgress(
         this.#init,
         { job, draft, goesOn, record: (...change) => this.#recordCheckpoint(job, goesOn, ...change) },
-        patches,
+        checkpoint,
       )
     Object.assign(scope, { save, seed: () => calls.seed, gate: () => job.checkpointed ?? gate() })
   }

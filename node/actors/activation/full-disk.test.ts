@@ -47,6 +47,16 @@ class Box extends Actor<{ items: string[]; changes: number }> {
   async _once(flow: Workflow, to: string) {
     await flow.step('put', () => this.context.actor(Box, to).put('step'), { attempts: 1 })
   }
+  async pile() {
+    await pause.promise
+    while (this.state.items.length < 3) {
+      this.state.items.push('pile')
+      await this.checkpoint()
+    }
+  }
+  pileLater() {
+    this.schedule.after(0, this.pile)
+  }
   load() {
     this.workflows.start('load', this._load)
   }
@@ -181,4 +191,18 @@ test('old states are converted in the background only while there is room', asyn
   mesh.node('d').peer.diskChanged(undefined)
   await mesh.clock.run(5000)
   expect(migrate).toHaveBeenCalledTimes(2)
+})
+
+test('a first checkpoint is refused for a call, and waits for room in an alarm', async () => {
+  const { mesh, runtime, begin, call, disk } = await boxes()
+  const piling = begin('x', 'pile')
+  await call('y', 'pileLater')
+  await disk('full')
+  pause.resolve()
+  await expect(mesh.await(piling)).rejects.toThrow('is full')
+  await mesh.clock.run(5000)
+  expect(await call('y', 'items')).toEqual(['y'])
+  await disk()
+  expect([await call('x', 'items'), await call('y', 'items')]).toEqual([['x'], ['y', 'pile', 'pile']])
+  expect(await mesh.await(runtime.deadLetters.list())).toEqual([])
 })

@@ -12,6 +12,8 @@
 //
 // - [checkpoint-renumbers-calls] After each checkpoint, the method's calls have a new number of its actor, and another seed. A
 //   rerun finds the first results of the calls since then, and is never given those of an earlier round. Targets forget those.
+//   A checkpoint keeps both if the method has not used them. A rerun may reach the very checkpoint from which it began, as in a
+//   loop that saves first, and must still find the calls that followed it.
 // - [checkpointed-call-outlives-caller] Such a call goes on if its caller dies. A cancellation, a time-out that the caller has
 //   set, or an admin call ends it, after its next checkpoint is stored. So does the end of its lease while the caller lives,
 //   because a cancellation can get lost in a failover.
@@ -21,7 +23,8 @@
 import type { CallEntry, Progress, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { ActorDiedError, StateError } from '../../api/errors.ts'
 import { NO_LIMIT_MS, sleep } from '../../ports/timing.ts'
-import { afterCheckpoint } from '../call/keys.ts'
+import { afterCheckpoint, seedAt } from '../call/keys.ts'
+import type { Checkpoint } from '../call/scope.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { ownCall } from '../task-queue/task-queue-runner.ts'
 import { isSend } from './callers.ts'
@@ -52,11 +55,19 @@ export interface Run {
   readonly record: (patches: Uint8Array | undefined, changes: readonly TaskQueueChange[]) => Promise<void>
 }
 
+const endedByAdmin = ({ frame: { actor, method } }: Job): Error =>
+  new ActorDiedError(
+    `${actor} is being restarted, restored or deleted, so ${method} has ended at a checkpoint. A new call finds the state of that checkpoint, unless it was replaced`,
+    { executed: 'unknown' },
+  )
+
 /** For a run that begins from a checkpoint. If an earlier run has failed, the call enters the task queue again. */
 export function resume(parts: ProgressParts, job: Job, { isInterrupted }: CallEntry, last: Progress): void {
   const { log, taskQueue } = parts
+  if (last.isReplaced && !isInterrupted) throw endedByAdmin(job)
   if (!isInterrupted) return continueFrom(parts, job, last)
-  const changes = continuing(parts, job, { ...last, n: last.n || taskQueue.numberOf(undefined).n })
+  const { n } = taskQueue.numberOf(last.isReplaced ? undefined : last)
+  const changes = continuing(parts, job, { ...last, n, isReplaced: undefined })
   job.checkpointed = taskQueue.record(changes, () => log.commitTaskQueue(changes))
   job.checkpointed.catch(() => {}) // The actor has ended here.
 }
@@ -82,11 +93,10 @@ function continueFrom(
   progress: Progress,
 ): void {
   const calls = job.calls!
-  const first = calls.init.seed()
   // [checkpoint-renumbers-calls]
   calls.continueWith({
     root: ownCall(entry, progress.n, '').id,
-    seed: { ...first, id: progress.seedId, key: first.key ?? first.id },
+    seed: seedAt(calls.init.seed(), progress.seedId),
     lowWaterMark: () => taskQueue.lowWaterMarkAfter(progress),
   })
   job.checkpoints = progress.count
@@ -97,11 +107,7 @@ function continueFrom(
 }
 
 /** Resolves when the checkpoint is durable, and the method may go on. Never settles if the call moves. */
-export async function saveProgress(
-  parts: ProgressParts,
-  run: Run,
-  patches: Uint8Array | undefined,
-): Promise<void> {
+export async function saveProgress(parts: ProgressParts, run: Run, checkpoint: Checkpoint): Promise<void> {
   const { job, goesOn } = run
   const { jobs, entry, services } = parts
   if (!goesOn())
@@ -109,13 +115,13 @@ export async function saveProgress(
       `${entry.key} has given up this run of ${job.frame.method}, so it takes no checkpoint`,
     )
   if (job.checkpointError !== undefined) throw job.checkpointError
-  job.checkpointed = store(parts, run, patches)
+  job.checkpointed = store(parts, run, checkpoint)
   await job.checkpointed.catch((error: unknown) => {
     // The checkpoint has taken the sends out of the draft, so the method must not succeed without them.
     job.checkpointError = error
     throw error
   })
-  if (patches !== undefined && job.endPoisonCheck !== undefined) {
+  if (checkpoint.patches !== undefined && job.endPoisonCheck !== undefined) {
     job.endPoisonCheck()
     delete job.endPoisonCheck
     await services.poisonChecks.deregistered() // [progress-clears-blame]: the very next step may meet a crash.
@@ -124,10 +130,7 @@ export async function saveProgress(
   if (now >= job.deadline) job.cancellation.cancel()
   if (job.cancellation.isCancelled) throw job.cancellation.signal.reason
   if (Iterator.from(jobs.waiting).some(({ frame, deadline }) => isAdminCall(frame) && deadline > now))
-    throw new ActorDiedError(
-      `${entry.key} is being restarted, restored or deleted, so ${job.frame.method} has ended at a checkpoint. A new call finds the state of that checkpoint, unless it was replaced`,
-      { executed: 'unknown' },
-    )
+    throw endedByAdmin(job)
   if (goesOn() && (!parts.isMoving() || now - job.runsSince! < LONG_CALL_MS)) return
   Object.assign(job, { isParked: true, awaitsMove: true }) // [call-moves-at-checkpoint]
   parts.parked()
@@ -135,26 +138,29 @@ export async function saveProgress(
 }
 
 /** Takes its numbers at once, because other branches of the method may go on meanwhile. */
-async function store(parts: ProgressParts, run: Run, patches: Uint8Array | undefined): Promise<void> {
+async function store(parts: ProgressParts, run: Run, { patches, hasUsedIds }: Checkpoint): Promise<void> {
   const { job, draft } = run
   const { frame } = job
   const { log, services, taskQueue } = parts
   const { clock, mesh } = services
   const before = parts.entered().entryOf(frame)
-  if (mesh.quota.isFull && before === undefined) throw mesh.quota.error()
+  const isPromised = before !== undefined || isSend(frame.id) || frame.dropsResult || frame.ofStep
+  if (mesh.quota.isFull && !isPromised) throw mesh.quota.error()
   const { changes, ofAlarm } = draft.takeChanges(job.alarm?.id)
   if (changes.some(([kind]) => kind === 'deleted'))
     throw new StateError(
       `${frame.actor} has called deleteSelf before a checkpoint. Call it after the last one`,
     )
+  const { seed } = job.calls!
   const stored = continuing(parts, job, {
     count: (before?.progress?.count ?? 0) + 1,
     at: Math.floor(clock.wall()),
-    n: taskQueue.numberOf(undefined).n,
-    seedId: afterCheckpoint(job.calls!.seed).id,
+    n: taskQueue.numberOf(hasUsedIds ? undefined : before?.progress).n, // [checkpoint-renumbers-calls]
+    seedId: (hasUsedIds ? afterCheckpoint(seed) : seed).id,
     ofAlarm,
   })
   while (mesh.quota.isFull && run.goesOn()) await sleep(clock, FULL_DISK_MS) // [promised-work-awaits-room]
   await run.record(patches, [...changes, ...stored])
+  job.fullDisk = undefined // A refusal of its last record would leave the call half done.
   await log.whenDurable(log.sequence)
 }

@@ -174,11 +174,18 @@ export function encodeWithin({ limits }: HostServices, value: unknown): Uint8Arr
 
 export const replacing = (state: object): Patch => [VALUE, state]
 
-/** Restored alarms replace those for the same methods, which a recreated actor may have set again. */
-export function withAlarms(taskQueue: TaskQueue, { alarms }: Replacement): readonly TaskQueueChange[] {
+/**
+ * Restored alarms replace those for the same methods, which a recreated actor may have set again. No call goes on from a
+ * checkpoint whose state is gone.
+ */
+export function tasksOfRestore(taskQueue: TaskQueue, { alarms }: Replacement): readonly TaskQueueChange[] {
   const methods = new Set(alarms.flatMap((change) => (change[0] === 'set' ? change[4] : [])))
   const doubles = [...taskQueue.alarms()].filter(({ method }) => methods.has(method))
-  return [...doubles.map(({ id }): TaskQueueChange => ['gone', id]), ...alarms]
+  const replaced = [...taskQueue.calls()].flatMap(
+    ({ id, until, progress, isInterrupted }): TaskQueueChange[] =>
+      progress && !isInterrupted ? [['checkpoint', id, until, { ...progress, isReplaced: true }]] : [],
+  )
+  return [...doubles.map(({ id }): TaskQueueChange => ['gone', id]), ...alarms, ...replaced]
 }
 
 /** The actor's creation arguments are no list, or this release cannot read them. */

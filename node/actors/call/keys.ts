@@ -35,12 +35,10 @@ export function seedOf({
   return { ...seed, id: seed.id || nameOfCall(id), ...(shared && { key: shared }) }
 }
 
-/** New IDs and new calls follow from the result, while the idempotency key of the work stays [checkpoint-renumbers-calls]. */
-export const afterCheckpoint = (seed: Seed): Seed => ({
-  ...seed,
-  id: hashOf(`checkpoint ${seed.id}`),
-  key: seed.key ?? seed.id,
-})
+/** New IDs and new calls follow from that `id`, while the idempotency key of the work stays [checkpoint-renumbers-calls]. */
+export const seedAt = (seed: Seed, id: string): Seed => ({ ...seed, id, key: seed.key ?? seed.id })
+
+export const afterCheckpoint = (seed: Seed): Seed => seedAt(seed, hashOf(`checkpoint ${seed.id}`))
 
 const digestOf = (method: string, args: Uint8Array): string =>
   createHash('sha256')

@@ -85,6 +85,10 @@ export class NestedCalls {
     return this.#made !== undefined
   }
 
+  get isAfterCheckpoint(): boolean {
+    return this.#afterCheckpoint !== undefined
+  }
+
   get seed(): Seed {
     return this.#afterCheckpoint?.seed ?? this.init.seed()
   }
@@ -96,8 +100,9 @@ export class NestedCalls {
 
   /** [checkpoint-renumbers-calls]. How the earlier calls have ended no longer matters for a retry. */
   continueWith(next: AfterCheckpoint): void {
+    const isRenumbered = next.root.n !== this.#afterCheckpoint?.root.n
+    if (this.#made !== undefined && isRenumbered) this.#made.counts = new Occurrences()
     this.#afterCheckpoint = next
-    if (this.#made !== undefined) this.#made.counts = new Occurrences()
     this.#last = this.#unknown = undefined
   }
 

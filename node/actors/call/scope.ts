@@ -83,6 +83,13 @@ export interface CallState {
   discard(): void
 }
 
+/** What a method has done since its last checkpoint, or since its run began. */
+export interface Checkpoint {
+  readonly patches: Uint8Array | undefined
+  /** It has made a write, changed its task queue or drawn a random ID [checkpoint-renumbers-calls]. */
+  readonly hasUsedIds: boolean
+}
+
 /** A running call's access to its actor's task queue. */
 export interface TaskQueueView extends AlarmsView {
   readonly info: TypeInfo
@@ -169,8 +176,8 @@ export interface CallScopeInit {
   readonly cancellation: Cancellation
   /** Resolves when others may see the state that the call has seen [output-gate]. */
   readonly gate: () => Promise<void>
-  /** Stores a checkpoint with that change of the state. Only for a method that may write, outside of a transaction. */
-  readonly save?: ((patches: Uint8Array | undefined) => Promise<void>) | undefined
+  /** Stores a checkpoint. Only for a method that may write, outside of a transaction. */
+  readonly save?: ((checkpoint: Checkpoint) => Promise<void>) | undefined
   /** False once this run is discarded. The call may still run, but can make no further calls. */
   readonly goesOn?: () => boolean
   /** True once another run may make this one's calls again, with the same IDs [abandoned-run-stops-calling]. */
@@ -227,6 +234,8 @@ export class CallScope implements RunningCall {
   checkpointer: { checkpoint(scope: CallScope): Promise<void> } | undefined
   /** The calls to other actors that may write, and have no answer yet. Undefined until the method makes one. */
   #writes: { open: number; answered?: () => void } | undefined
+  /** It has made a write or changed its task queue since its last checkpoint. */
+  #hasActed = false
 
   constructor(init: CallScopeInit, owner: object, draft?: CallState, strayed?: Strayed, origin?: Origin) {
     this.owner = owner
@@ -277,6 +286,7 @@ export class CallScope implements RunningCall {
 
   /** Returns the task queue if the method may change it. `what`: the intended action, for the error. */
   changing(what: string): TaskQueueView {
+    this.#hasActed = true
     if (this.#taskQueue !== undefined) return this.#taskQueue
     if (this.flow !== undefined) throw this.outsideTurn(what)
     throw new StateError(
@@ -340,6 +350,7 @@ export class CallScope implements RunningCall {
   /** Counts a call of the method as open until the returned function is called, unless it is known to be a read. */
   beginCall(target: TypeInfo | undefined, method: string): (() => void) | undefined {
     if (target?.readOnly.has(method)) return undefined
+    this.#hasActed = true
     this.#writes ??= { open: 0 }
     const writes = this.#writes
     writes.open++
@@ -363,12 +374,16 @@ export class CallScope implements RunningCall {
     return this.checkpointer?.checkpoint(this) ?? this.pass()
   }
 
-  /** Rejects with StateError where there are no checkpoints. */
-  async save(patches: Uint8Array | undefined): Promise<void> {
+  /** Rejects with StateError where there are no checkpoints. `hasUsedIds` is given for a method that runs in a worker. */
+  async save(
+    patches: Uint8Array | undefined,
+    hasUsedIds = this.#hasActed || Boolean(this.drawn),
+  ): Promise<void> {
     if (this.#save === undefined) throw this.mistake(new StateError(this.#whyNoCheckpoint()))
     this.#passed = undefined // The next calls depend on this record.
     if (this.drawn !== undefined) this.drawn = 0
-    return this.#save(patches)
+    this.#hasActed = false
+    return this.#save({ patches, hasUsedIds })
   }
 
   #whyNoCheckpoint(): string {

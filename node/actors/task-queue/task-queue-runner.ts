@@ -74,6 +74,13 @@ export function ownCall({ key: actor, incarnation, epoch }: ActorEntry, n: numbe
   return { kind: 'call', token: '', id, chain: [], actor, incarnation, epoch } as const
 }
 
+/** An actor keeps the last checkpoints of so many failed sends and alarms. */
+const MAX_FAILED_CHECKPOINTS = 100
+
+/** Such a call may come again under another ID, as a dead letter. */
+const isOfSend = ({ call, dropsResult }: Progress): boolean =>
+  dropsResult || (call.path === '' && !isBoot(call.caller))
+
 export class TaskQueueRunner {
   readonly #init: TaskQueueDelegate
   readonly #run: AlarmRun
@@ -252,21 +259,29 @@ export class TaskQueueRunner {
     return this.#init.log.taskQueue.callCount === 0 ? answered : [...answered, ...this.#expiredCalls()]
   }
 
-  /** Ends interrupted calls whose keys have expired without a repeat. They would hold down the low-water marks. */
+  /**
+   * Ends interrupted calls whose keys have expired without a repeat. They would hold down the low-water marks.
+   *
+   * A send or an alarm with a checkpoint gives up only its number. Its dead letter may be retried at any time, and without the
+   * seed of that checkpoint it would draw the IDs of its first rounds again.
+   */
   *#expiredCalls(): Iterable<TaskQueueChange> {
     const wall = this.#services.clock.wall()
+    const failedSends: string[] = []
     for (const { id, key, until, ofStep, isInterrupted, progress } of this.#init.log.taskQueue.calls()) {
-      const mayExpire = isInterrupted || !(ofStep || progress) // A step's call, and a long one, outlast any outage.
-      if (mayExpire && (until <= wall || (progress && !key && this.#isAbandoned(progress))))
-        yield ['ended', id]
+      if (!isInterrupted && (ofStep || progress)) continue // A step's call, and a long one, outlast any outage.
+      if (progress && !key && isOfSend(progress)) {
+        failedSends.push(id)
+        if (until <= wall && progress.n > 0) yield ['checkpoint', id, until, { ...progress, n: 0 }]
+      } else if (until <= wall || (progress && !key && this.#isAbandoned(progress))) yield ['ended', id]
     }
+    for (const id of failedSends.slice(0, -MAX_FAILED_CHECKPOINTS)) yield ['ended', id]
   }
 
-  /** Whether the caller will never repeat the call. A send or an alarm may come again under another ID, as a dead letter. */
-  #isAbandoned({ call, dropsResult }: Progress): boolean {
-    const isSend = dropsResult || (call.path === '' && !isBoot(call.caller))
+  /** Whether the caller will never repeat the call. */
+  #isAbandoned({ call }: Progress): boolean {
     const { log, services } = this.#init
-    return !isSend && (services.isGone(call.caller) || log.calls.lookup(call).kind === 'expired')
+    return services.isGone(call.caller) || log.calls.lookup(call).kind === 'expired'
   }
 
   /**
@@ -368,8 +383,10 @@ export class TaskQueueRunner {
     const { taskQueue } = this.#init.log
     return changes.flatMap((change) => {
       if (change[0] === 'answered') return change[1]
-      if (change[0] === 'ended' || change[0] === 'checkpoint')
-        return openNumberOf(taskQueue.call(change[1])) || []
+      if (change[0] === 'ended' || change[0] === 'checkpoint') {
+        const before = openNumberOf(taskQueue.call(change[1]))
+        return before && before !== (change[0] === 'checkpoint' && change[3].n) ? before : []
+      }
       if (change[0] === 'finished') return numbersIn(taskQueue.workflows.get(change[1]))
       if (change[0] === 'step') {
         const before = taskQueue.workflows.get(change[1])?.steps.get(change[2].name)?.n

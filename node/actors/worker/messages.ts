@@ -167,6 +167,7 @@ export type FromWorker =
       readonly call: number
       readonly run: number
       readonly patches: Uint8Array | undefined
+      readonly hasUsedIds: boolean
     }
   /** Requests the next state of a watch, or one that is as fresh as a read. */
   | { readonly t: 'state'; readonly call: number; readonly watch: number; readonly isFresh: boolean }

@@ -27,7 +27,7 @@ import type { Cancellation } from '../call/cancellation.ts'
 import { feedLoops } from '../call/feed-loops.ts'
 import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../call/index-ref.ts'
 import { makeRef } from '../call/ref.ts'
-import { currentScope, type FlowScope, type TaskQueueView } from '../call/scope.ts'
+import { type Checkpoint, currentScope, type FlowScope, type TaskQueueView } from '../call/scope.ts'
 import { encodeArguments, makeTarget, NO_ARGUMENTS } from '../call/target.ts'
 import { KeyValue } from '../kv/kv.ts'
 import type { Selection } from '../messages/query-requests.ts'
@@ -164,9 +164,9 @@ export class PeerProxy {
     await this.#request({ t: 'pass', call: this.#next++, run })
   }
 
-  async checkpoint(run: number, change: Uint8Array | undefined): Promise<void> {
+  async checkpoint(run: number, { patches: change, hasUsedIds }: Checkpoint): Promise<void> {
     const patches = change && ownOutput(change)
-    await this.#request({ t: 'checkpoint', call: this.#next++, run, patches }, moved(patches))
+    await this.#request({ t: 'checkpoint', call: this.#next++, run, patches, hasUsedIds }, moved(patches))
   }
 
   /** The names of a workflow that is over get no answers, so they are forgotten then. */

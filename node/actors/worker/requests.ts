@@ -98,7 +98,9 @@ export class WorkerRequests {
       case 'pass':
         return this.#inOpenRun(message, (scope) => scope.pass())
       case 'checkpoint':
-        return this.#inOpenRun(message, (scope) => outside(() => scope.save(message.patches)))
+        return this.#inOpenRun(message, (scope) =>
+          outside(() => scope.save(message.patches, message.hasUsedIds)),
+        )
       case 'flow':
         return this.#settle(
           message.call,

@@ -176,9 +176,9 @@ export class WorkerSide {
         seed: seed && (() => lastSeed ?? seed),
         save: place
           ? undefined
-          : (patches) => {
-              lastSeed &&= afterCheckpoint(lastSeed)
-              return this.#peer.checkpoint(run, patches)
+          : (checkpoint) => {
+              if (checkpoint.hasUsedIds) lastSeed &&= afterCheckpoint(lastSeed)
+              return this.#peer.checkpoint(run, checkpoint)
             },
         lowWaterMarks: { own: 0, all: 0 },
         chain: ofThisRun,
