@@ -5,6 +5,7 @@
 import { types } from 'node:util'
 import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import { NO_PATCH } from '../../checkpoint/records/codec.ts'
+import type { Progress, TaskQueueChange } from '../../checkpoint/records/task-queue.ts'
 import { type ActorKey, isBoot, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
 import type { Invoke } from '../../node/actors/call/ref.ts'
 import { textOf } from '../../node/actors/messages/remote-error.ts'
@@ -14,6 +15,7 @@ import type { TestMesh, TestMeshOptions } from './api.ts'
 import { OWN_ID, startTestMesh } from './create.ts'
 import { shown } from './options.ts'
 import { Reruns } from './reruns.ts'
+import type { OnRun } from './runs.ts'
 import type { Saboteur, Victim } from './saboteur.ts'
 
 /**
@@ -59,11 +61,13 @@ export async function everyCrash(options: EveryCrashOptions, scenario: Scenario)
   const { only = () => true, ...rest } = { now: Date.now(), ...options }
   if (typeof only !== 'function' && !CRASH.test(only))
     throw new BadInputError(`only is ${shown(only)}: give a crash as a failure names it, such as 'after 3'`)
-  const all = typeof only === 'function' ? await possibleCrashes(rest, scenario) : [only]
+  const calm =
+    typeof only === 'function' ? await new CrashRun(undefined, false).play(rest, scenario) : undefined
+  const all = calm ? await possibleCrashes(calm, rest, scenario) : [only as Crash]
   const crashes: string[] = []
   for (const crash of typeof only === 'function' ? all.filter(only) : all) {
     // Updates that follow real time can make fewer records than in the first run.
-    const { happened } = await new CrashRun(crash, crash.includes('together')).play(rest, scenario)
+    const { happened } = await new CrashRun(crash, crash.includes('together'), calm).play(rest, scenario)
     if (happened !== undefined) crashes.push(happened)
   }
   if (crashes.length > 0) return crashes
@@ -74,8 +78,11 @@ export async function everyCrash(options: EveryCrashOptions, scenario: Scenario)
   )
 }
 
-async function possibleCrashes(options: TestMeshOptions, scenario: Scenario): Promise<readonly Crash[]> {
-  const apart = await new CrashRun(undefined, false).play(options, scenario)
+async function possibleCrashes(
+  apart: CrashRun,
+  options: TestMeshOptions,
+  scenario: Scenario,
+): Promise<readonly Crash[]> {
   const canGather = apart.hosts.size > 1 && !apart.hasPlacement && typeof options.peers !== 'object'
   const together = canGather ? await new CrashRun(undefined, true).play(options, scenario) : undefined
   const around = (n: number) => [`before ${n}`, `after ${n}`] as const
@@ -103,8 +110,15 @@ class CrashRun implements Saboteur {
   hasPlacement = false
   happened: string | undefined
   readonly reruns = new Reruns()
-  readonly onRun = this.reruns.onRun
   readonly #crash: Crash | undefined
+  /** The run without a fault. */
+  readonly #calm: CrashRun | undefined
+  /** How many durable records each method has made, such as `calls of Cart/a.add`, or `checkpoints of Cart/a.add`. */
+  readonly #effects = new Map<string, number>()
+  /** The methods that have begun again from a checkpoint. */
+  readonly #resumed = new Set<string>()
+  /** The calls of the scenario that an actor finishes by itself, as the call's number and the actor. */
+  readonly #checkpointed = new Set<string>()
   /** One for each open call of the scenario. */
   readonly #calls = new Set<AbortController>()
   readonly #lost = new MeshUnavailableError('the caller has crashed together with the host', {
@@ -115,8 +129,9 @@ class CrashRun implements Saboteur {
   #halfDone: string | undefined
   #isOver = false
 
-  constructor(crash: Crash | undefined, isTogether: boolean) {
+  constructor(crash: Crash | undefined, isTogether: boolean, calm?: CrashRun) {
     this.#crash = crash
+    this.#calm = calm
     this.isTogether = isTogether
   }
 
@@ -129,7 +144,10 @@ class CrashRun implements Saboteur {
     } catch (cause) {
       const why = cause === this.#lost ? this.#halfDone : textOf(cause)
       if (why !== undefined)
-        throw new Error([`${this.#failure}.`, why, ...this.reruns.missed, ...lines].join('\n'), { cause })
+        throw new Error(
+          [`${this.#failure}.`, why, ...this.#aboutResumed, ...this.reruns.missed, ...lines].join('\n'),
+          { cause },
+        )
     } finally {
       this.#isOver = true
       await mesh.close()
@@ -144,8 +162,24 @@ class CrashRun implements Saboteur {
     return `The scenario passed at first, and then failed without any crash${this.#where}. Let it reset what it keeps outside the mesh`
   }
 
+  get #aboutResumed(): readonly string[] {
+    if (this.#resumed.size === 0) return []
+    const repeated = [...this.#effects].flatMap(([what, times]) => {
+      const usual = this.#calm ? (this.#calm.#effects.get(what) ?? 0) : times
+      return times > usual ? `${what}: ${times}, and ${usual} without the fault` : []
+    })
+    const start = `${[...this.#resumed].join(' and ')} began again at its first line, with the state of its last checkpoint. So keep the position of a loop in this.state, and let the state say whether the code before the loop is done`
+    return [start, ...repeated.map((line) => `- ${line}`)]
+  }
+
   get #where(): string {
     return this.isTogether ? ', with all actors on one peer' : ''
+  }
+
+  readonly onRun: OnRun = (work) => {
+    const { method, scope } = work
+    if (scope.calls?.isAfterCheckpoint) this.#resumed.add(`${scope.chain.at(-1)}.${method}`)
+    return this.reruns.onRun(work)
   }
 
   /** Aborting a call after its host has died simulates a crash of the caller, and keeps the references usable. */
@@ -177,26 +211,42 @@ class CrashRun implements Saboteur {
   }
 
   onChange(host: Victim): OnChange {
-    return (actor, { method, call, key, patches, taskQueue }, onceDurable) => {
+    return (actor, change, onceDurable) => {
+      const { method, key, patches, taskQueue } = change
+      const checkpoint = checkpointIn(method, taskQueue)
+      const call = change.call ?? checkpoint?.call
       if (call !== undefined) this.reruns.recorded(call)
       // The decision of the app's transaction may be a record of the mesh's own actor that keeps its key.
       const isOfTransaction = method.startsWith('#transaction')
       if (this.#isOver || (isReserved(typeOfActor(actor)) && !isOfTransaction)) return
       const n = this.records.push(this.records.length + 1)
       const isOwn = call !== undefined && isBoot(call.caller) && peerOfBoot(call.caller) === OWN_ID
-      if (this.#calls.size > 0 && (isOwn || key !== undefined || isOfTransaction)) this.awaited.push(n)
+      if (this.#calls.size > 0 && (isOwn || key !== undefined || isOfTransaction || checkpoint))
+        this.awaited.push(n)
       this.hosts.add(host)
       this.hasPlacement ||= hasPlacement(host)
       const [kind, at] = this.#crash?.split(' ') ?? []
-      if (isOwn && (patches !== NO_PATCH || taskQueue.length > 0)) {
+      if (
+        isOwn &&
+        (patches !== NO_PATCH || taskQueue.length > 0) &&
+        !this.#checkpointed.has(`${call.n} ${actor}`)
+      ) {
         const first = this.#changed.get(call.n)
         if (first === undefined) this.#changed.set(call.n, actor)
-        else if (kind === 'before' && Number(at) === n) this.#halfDone = halfDone(first, actor)
+        else if (kind === 'before' && Number(at) === n)
+          this.#halfDone = halfDone(first, actor, checkpoint !== undefined)
+        if (checkpoint) this.#checkpointed.add(`${call.n} ${actor}`)
       }
+      const did = `${actor}.${method.split(' ').at(-1)}`
+      const effect = checkpoint
+        ? `checkpoints of ${did}`
+        : /^(#alarm |[^#])/.test(method) && `calls of ${did}`
+      if (effect) onceDurable(() => this.#effects.set(effect, (this.#effects.get(effect) ?? 0) + 1))
       const afterwards = (work: () => unknown): void => onceDurable(() => host.soon(work))
       afterwards(() => host.node()?.runtime.host.awake(actor)?.mayRest(true) && this.idle.push(n))
       if (Number(at) !== n) return
-      const record = `record ${n} (${method.replace(/^#/, '') || 'its task queue'})`
+      const label = checkpoint ? method.replace(' ', ` ${checkpoint.count} of `) : method
+      const record = `record ${n} (${label.replace(/^#/, '') || 'its task queue'})`
       if (kind === 'before') queueMicrotask(() => this.#kill(host, actor, `before ${record}`))
       else if (kind === 'after') onceDurable(() => this.#kill(host, actor, `after ${record}`))
       else afterwards(() => this.#evict(host, actor, `after ${record}`))
@@ -226,5 +276,12 @@ const hasPlacement = (host: Victim): boolean =>
     ({ key, options }) => !isReserved(typeOfActor(key)) && Object.keys(options.placement ?? {}).length > 0,
   )
 
-const halfDone = (changed: ActorKey, unchanged: ActorKey): string =>
-  `The call is left half done: its change to ${changed} stays, and that to ${unchanged} is lost. List its method in options.transactions, so that both change or neither. Or give it an idempotencyKey, so that the mesh finishes it, or use a send or a workflow. If half is harmless, catch the call's error in the scenario, and check what must hold`
+const checkpointIn = (method: string, changes: readonly TaskQueueChange[]): Progress | undefined =>
+  method.startsWith('#checkpoint') ? changes.findLast((change) => change[0] === 'checkpoint')?.[3] : undefined
+
+function halfDone(changed: ActorKey, unchanged: ActorKey, isCheckpoint: boolean): string {
+  const mend = isCheckpoint
+    ? 'Let its method take a checkpoint before it calls others: from then on, it needs no caller'
+    : 'List its method in options.transactions, so that both change or neither'
+  return `The call is left half done: its change to ${changed} stays, and that to ${unchanged} is lost. ${mend}. Or give it an idempotencyKey, so that the mesh finishes it, or use a send or a workflow. If half is harmless, catch the call's error in the scenario, and check what must hold`
+}

@@ -14,6 +14,7 @@ interface Call {
   readonly place: string
 }
 
+/** A method or a step. Each checkpoint begins another, because no rerun goes back before it. */
 interface Work {
   readonly name: string
   /** Those of all its runs. */
@@ -30,19 +31,19 @@ export class Reruns {
 
   readonly onRun: OnRun = ({ method, kind, scope: { calls, chain } }) => {
     if (calls === undefined) return undefined
-    const { id, throws = 0 } = calls.init.seed()
     const name = `${kind === 'step' ? 'a step of ' : ''}${chain.at(-1)}.${method}`
-    const work = this.#works.get(`${id} ${throws}`) ?? { name, calls: [] }
-    this.#works.set(`${id} ${throws}`, work)
-    const own: Call[] = []
+    const own = new Map<Work, Call[]>()
     calls.onCall = (callId, call) => {
+      const { id, throws = 0 } = calls.seed
+      const work = this.#works.get(`${id} ${throws}`) ?? { name, calls: [] }
+      this.#works.set(`${id} ${throws}`, work)
       const place = siblingPlace(readPath(callId.path)!)
       const made = { id: nameOfCall(callId), to: `${call.target.key}.${call.method}`, place }
-      own.push(made)
+      own.set(work, [...(own.get(work) ?? []), made])
       work.calls.push(made)
     }
     return () => {
-      work.final = own
+      for (const [work, final] of own) work.final = final
     }
   }
 
@@ -55,7 +56,7 @@ export class Reruns {
     return this.#effects().flatMap(({ name, final, call, hasNewEffects }) =>
       !hasNewEffects || final.some(({ place }) => place === call.place)
         ? []
-        : `The rerun of ${name} does not repeat its call of ${call.to}, whose effect stays. It calls ${[...new Set(final.map(({ to }) => to))].join(', ') || 'nothing'}. ${ADVICE}, or use a send`,
+        : `The rerun of ${name} does not repeat its call of ${call.to}, whose effect stays. It calls ${[...new Set(final.map(({ to }) => to))].join(', ')}. ${ADVICE}, or use a send`,
     )
   }
 
