@@ -105,6 +105,8 @@ export interface Profile {
   readonly keys: boolean
   /** Clients also start and cancel workflows. */
   readonly workflows: boolean
+  /** Clients also start methods that make checkpoints. */
+  readonly checkpoints: boolean
   /** Plain ledgers answer before they write. So a lost host can lose changes that only their callers know. */
   readonly loose: boolean
   /** The share of calls that ask for a sync before the answer. */
@@ -206,6 +208,7 @@ function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
     nested: true,
     keys: hasRightClocks && chance(0.4),
     workflows: hasRightClocks && chance(0.4),
+    checkpoints: hasRightClocks && seed % 5 < 2,
     wire: seed % WIRE_EVERY === 0,
     placing,
     // About the time between two calls, so that passivations and calls coincide.
@@ -268,6 +271,7 @@ function halfBroken(profile: Profile, { random }: Dice): Profile {
     nested: false,
     keys: false,
     workflows: false,
+    checkpoints: false,
     isolated: false,
   }
   const { registryMaxBlocks: _, ...settings } = profile.settings // which would cause too many terms

@@ -100,6 +100,7 @@ function rescueProfile(seed: number): Profile {
     nested: false,
     keys: false,
     workflows: false,
+    checkpoints: false,
     wire: false,
   }
 }

@@ -51,9 +51,13 @@ async function play(world: World): Promise<void> {
   if (world.keyed) world.keyed.running = false
   if (world.reruns) world.reruns.running = false
   if (world.workflows) world.workflows.running = false
+  if (world.checkpoints) world.checkpoints.running = false
   world.oracle.running = false
   await swaps(world)
   const reader = world.live[0]!
+  const runtimes = world.live.map((peer) => [peer, work.runtimes.get(peer.id)!] as const)
+  // First, because no other call may wake the actors whose methods have to go on.
+  await world.checkpoints?.finish(mesh, runtimes, TASK_QUEUES_MS, world.counts['kill-actor'] ?? 0)
   await world.nested?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
   await world.keyed?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
   await world.reruns?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)

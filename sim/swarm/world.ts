@@ -20,6 +20,7 @@ import { Invariants } from '../invariants.ts'
 import { Machines } from '../machines.ts'
 import { NESTED_TYPE } from '../nested.ts'
 import { Oracle } from '../oracle.ts'
+import { CHECKPOINT_TYPES, CheckpointWork } from './checkpoint-work.ts'
 import { KEYED_TYPE, KeyedWork } from './keyed-work.ts'
 import { KvWork } from './kv-work.ts'
 import type { Named } from './looking-back.ts'
@@ -62,6 +63,8 @@ export class World {
   readonly reruns: RerunWork | undefined
   /** Undefined if the seed has no workflows. */
   readonly workflows: WorkflowWork | undefined
+  /** Undefined if the seed has no methods with checkpoints. */
+  readonly checkpoints: CheckpointWork | undefined
   readonly invariants: Invariants
   readonly machines: Machines
   readonly oracle: Oracle
@@ -106,6 +109,9 @@ export class World {
     this.keyed = profile.keys ? new KeyedWork(profile, seededRandom(seed ^ 0x0e55)) : undefined
     this.reruns = profile.keys ? new RerunWork(profile, seededRandom(seed ^ 0x2e20)) : undefined
     this.workflows = profile.workflows ? new WorkflowWork(profile, seededRandom(seed ^ 0x0f77)) : undefined
+    this.checkpoints = profile.checkpoints
+      ? new CheckpointWork(profile, seededRandom(seed ^ 0x3c4e))
+      : undefined
     // Has another class than the actors, so their journals contain only their own records.
     this.oracle = new Oracle({ replicas: 7 })
     this.mesh = new SimMesh({
@@ -122,6 +128,7 @@ export class World {
         BOOKKEEPER_TYPE,
         WORKFLOW_TYPE,
         NESTED_TYPE,
+        ...CHECKPOINT_TYPES,
       ],
       wire: profile.wire,
       describe: (id) => offers(this.work.demand, Number(id.slice(-2))),
@@ -173,6 +180,7 @@ export class World {
       ...(this.keyed?.actors ?? []),
       ...(this.reruns?.actors ?? []),
       ...(this.workflows?.actors ?? []),
+      ...(this.checkpoints?.actors ?? []),
     ]
   }
   get history(): LedgerHistory {
@@ -413,6 +421,7 @@ export class World {
       ...(this.keyed?.wrong ?? []),
       ...(this.reruns?.wrong ?? []),
       ...(this.workflows?.wrong ?? []),
+      ...(this.checkpoints?.wrong ?? []),
       ...[...this.outdated].map((id) => `${id} runs on an old state of its disk and does not know it`),
     ]
   }
@@ -545,12 +554,14 @@ export class World {
       ...(this.keyed?.classes(peer) ?? []),
       ...(this.reruns?.classes(peer) ?? []),
       ...(this.workflows?.classes(peer) ?? []),
+      ...(this.checkpoints?.classes(peer) ?? []),
     ])
     this.kv?.start(this.mesh, peer, runtime)
     this.nested?.start(this.mesh, peer, runtime)
     this.keyed?.start(this.mesh, peer, runtime)
     this.reruns?.start(this.mesh, peer, runtime)
     this.workflows?.start(this.mesh, peer, runtime)
+    this.checkpoints?.start(this.mesh, peer, runtime)
     if (this.profile.rawJournals) this.oracle.write(this.mesh, peer)
     this.say(`${peer.id} runs as ${peer.driver.boot.slice(-6)}`)
   }

@@ -38,8 +38,8 @@ export interface Witness {
   saw(peer: SimPeer, what: string): void
 }
 
-/** The classes for one process. */
-export function actorsOf(peer: SimPeer, witness: Witness) {
+/** The classes for one process. `hasCheckpoints`: an account makes one before and after it passes money on. */
+export function actorsOf(peer: SimPeer, witness: Witness, hasCheckpoints: boolean) {
   const { wrong, cancelled, ended, losers, allowed, limited, shown, notedAt } = witness
   const noted = (name: string): string => {
     if (!notedAt.has(name)) notedAt.set(name, peer.driver.stamps.read())
@@ -52,9 +52,9 @@ export function actorsOf(peer: SimPeer, witness: Witness) {
     shown.set(name, id)
   }
 
-  class Account extends Actor<{ bookings: Booking[] }> {
+  class Account extends Actor<{ bookings: Booking[]; passing: Map<string, 'booked' | 'passed'> }> {
     static readonly options: ActorOptions = { readOnly: ['bookings'] }
-    override state = { bookings: [] as Booking[] }
+    override state = { bookings: [] as Booking[], passing: new Map<string, 'booked' | 'passed'>() }
 
     /** Takes `cents`, and passes one on if the route goes on. */
     async pass(
@@ -64,10 +64,24 @@ export function actorsOf(peer: SimPeer, witness: Witness) {
       _note: unknown,
     ): Promise<void> {
       witness.saw(peer, `${this.context.name} books ${name} as ${this.context.callId}`)
-      this.state.bookings.push([name, cents])
-      if (next === undefined) return
-      this.state.bookings.push([name, -1])
-      await this.context.actor(Account, next).pass(name, 1, rest, this.context.time)
+      const { bookings, passing } = this.state
+      if (!passing.has(name)) {
+        bookings.push([name, cents])
+        if (next === undefined) return
+        bookings.push([name, -1])
+        await this.#reach(name, 'booked')
+      }
+      if (passing.get(name) === 'booked') {
+        await this.context.actor(Account, next!).pass(name, 1, rest, this.context.time)
+        await this.#reach(name, 'passed')
+      }
+      passing.delete(name)
+    }
+    async #reach(name: string, stage: 'booked' | 'passed'): Promise<void> {
+      this.state.passing.set(name, stage)
+      if (!hasCheckpoints) return
+      await this.checkpoint()
+      witness.saw(peer, `${this.context.name} has ${stage} ${name}`)
     }
     receive(name: string, sent: unknown): Promise<void> {
       show(name, this.context.idempotencyKey)

@@ -56,6 +56,7 @@ class WorkflowsRun extends AppRun {
   readonly #struck = Promise.withResolvers<void>()
   /** The calls of the clients that were answered. They repeat them after a restore. */
   readonly #answered: (() => Promise<void>)[] = []
+  readonly #hasCheckpoints: boolean
   #begun = 0
   #faultsLeft = MOST_FAULTS
   #fault: Promise<void> | undefined
@@ -70,10 +71,11 @@ class WorkflowsRun extends AppRun {
     // The shorter time cuts slow steps off.
     const settings = { tickMs: 100, leaveTimeoutMs: pick(random, [600, 3000]) }
     super({ seed, random, trace, peers: PEERS, limits, settings, wire: false })
+    this.#hasCheckpoints = seed % 4 === 1
   }
 
   protected appFor(peer: SimPeer) {
-    return { types: actorsOf(peer, this.#witness) }
+    return { types: actorsOf(peer, this.#witness, this.#hasCheckpoints) }
   }
 
   async play(): Promise<void> {
