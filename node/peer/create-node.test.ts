@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
-import { tmpdir } from 'node:os'
+import { availableParallelism, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Logger, pino } from 'pino'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
@@ -450,7 +450,8 @@ test('an actor that fits nowhere waits and says for what, and status shows offer
     status: 'waiting',
     cause: why,
   })
-  const resources = { gpu: { offered: 1, used: 1 }, slots: { offered: 10, used: 0 } }
+  const cpu = { offered: availableParallelism(), used: 0 }
+  const resources = { cpu, gpu: { offered: 1, used: 1 }, slots: { offered: 10, used: 0 } }
   expect(node.status()).toMatchObject({ resources, warnings: [`Trainer/b waits for an owner: ${why}`] })
   expect(node.members()).toMatchObject([{ resources }])
   await node.deleteActor('Trainer', 'a', { keepName: true })
