@@ -392,6 +392,55 @@ test('under a relaxed policy, a checkpoint is durable with all calls before it',
   expect((await job.all()).marks).toBe(3)
 })
 
+test('[checkpoint-follows-calls]: a call that is still under way is in the checkpoint, with its answer', async () => {
+  const { job } = await stage()
+  before = ({ state, tools: { context } }) => {
+    void context
+      .actor(Tally, 'other')
+      .increment()
+      .then((marks) => Object.assign(state, { marks }))
+  }
+  const held = holdAt(2)
+  const running = job.run(2)
+  await held.reached
+  expect((await job.all()).marks).toBe(2)
+  held.goOn()
+  await running
+})
+
+test('the checkpoint of a branch does not resolve if the method throws before it is stored', async () => {
+  const { mesh, job } = await stage()
+  let isSaved = false
+  before = ({ tools }) => {
+    void tools.checkpoint().then(() => {
+      isSaved = true
+    })
+    throw new Error('boom')
+  }
+  await expect(job.run(1)).rejects.toThrow('boom')
+  await mesh.settle()
+  expect([isSaved, (await job.all()).step]).toEqual([false, 0])
+})
+
+test('a call without a caller goes on after a planned stop of the only peer, and nobody wakes its actor', async () => {
+  const { mesh, tally } = await stage(Job, 1)
+  const held = holdAt(2)
+  mesh
+    .peer(0)
+    .actor(Job, 'a')
+    .run(4)
+    .catch(() => {})
+  await held.reached
+  const again = holdAt(3)
+  await mesh.crash(0)
+  await mesh.restart(0)
+  await mesh.advance('1 second')
+  await again.reached
+  await mesh.deploy()
+  await mesh.advance('1 minute')
+  expect((await tally.all()).count).toBe(4)
+})
+
 test('checkpoints that nobody awaits lose nothing, and leave nothing to resume', async () => {
   const { job, crash, expectDone, lines } = await stage()
   before = after = ({ tools }) => void tools.checkpoint()

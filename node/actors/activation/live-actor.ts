@@ -111,6 +111,8 @@ export class LiveActor {
   /** Work of workflows and watches that needs a turn. It alternates with the calls. Made on demand. */
   #between: (() => Promise<void>)[] | undefined
   #lastTurn: 'call' | 'between' = 'call'
+  /** The call that goes on from a checkpoint, until it has its turn. */
+  #resumed: Job | undefined
   #watchedRuns = 0
 
   constructor(init: LiveActorInit) {
@@ -309,14 +311,20 @@ export class LiveActor {
   /** Runs a call from its last checkpoint, whatever has become of its caller [checkpointed-call-outlives-caller]. */
   #resume(frame: CallFrame, resumedBy: Reply): void {
     const retry = this.#jobs.find(frame.id)
-    if (retry !== undefined) return void Object.assign(retry, { resumedBy })
+    if (retry !== undefined) return void this.#prefer(retry, resumedBy)
     const refused = this.#refusalOf(frame)
     if (refused !== undefined) return resumedBy(refused)
     const isOwn = ownSenderOf(frame) === this.#init.entry.incarnation
     const alarm = isOwn ? this.log.taskQueue.alarmList.find(({ n }) => n === frame.id.n) : undefined
     const job = this.#jobs.add(frame, resumedBy, alarm, true)
     job?.replies.clear()
-    this.#accept(job && Object.assign(job, { resumedBy }))
+    this.#accept(job && this.#prefer(job, resumedBy))
+  }
+
+  #prefer(job: Job, resumedBy: Reply): Job {
+    job.resumedBy = resumedBy
+    this.#resumed = job
+    return job
   }
 
   /** [call-moves-at-checkpoint]. In a hashed shard, the call keeps its turn until all actors leave. */
@@ -595,8 +603,14 @@ export class LiveActor {
     return drains.get(tenureKey(mesh.registry!.shards.keyOf(entry.key), entry.epoch))
   }
 
+  /** No call, transaction or workflow comes between a checkpoint and the rest of its method, and no drain holds that back. */
+  get #resumesNext(): boolean {
+    return this.#resumed?.isQueued === true && !this.#knownTransactions?.holds(this.#resumed.frame)
+  }
+
   /** The next call while some are held. In a drain, none overtakes the call for which a provisional actor was made. */
   get #unheld(): Job | undefined {
+    if (this.#resumesNext) return this.#resumed
     if (!this.#holdsSome) return undefined
     const [drain, { first, waiting }] = [this.#shardDrain, this.#jobs]
     const mayPass = ({ frame }: Job): boolean => !this.#knownTransactions?.holds(frame)
@@ -615,12 +629,14 @@ export class LiveActor {
   }
 
   #nextTurn(): Later {
-    const between = this.#lastTurn === 'between' && this.#hasCalls ? undefined : this.#between?.shift()
+    const isForCall = this.#lastTurn === 'between' || this.#resumesNext
+    const between = isForCall && this.#hasCalls ? undefined : this.#between?.shift()
     this.#lastTurn = between === undefined ? 'call' : 'between'
     if (between !== undefined) return between()
     if (this.#isMadeForAnother) this.#execution.recordOwn(undefined, endOf(this.log), `${DELETE} `)
     const job = this.#hasCalls ? this.#jobs.next(this.#unheld) : undefined
     if (job === undefined) return undefined
+    if (job === this.#resumed) this.#resumed = undefined
     // Skip calls whose callers have given up, so that a backlog clears quickly.
     // Alarms are not in the table of calls, although the actor may be its own caller there.
     const isExpired = job.alarm === undefined && !job.resumedBy && this.#answeredCalls.isExpired(job.frame.id)

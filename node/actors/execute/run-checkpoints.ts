@@ -34,7 +34,7 @@ export class RunCheckpoints {
     this.#scope.draft?.saved?.(copy)
   }
 
-  /** The method has ended. Resolves when no checkpoint is being stored. Those that have not begun are part of its last record. */
+  /** The method has ended. Resolves when no checkpoint is being stored. Those that have not begun never settle. */
   async end(): Promise<void> {
     this.#isOver = true
     await this.#saving?.catch(() => {})
@@ -43,7 +43,8 @@ export class RunCheckpoints {
   async #save(): Promise<void> {
     const scope = this.#scope
     await scope.writesAnswered(() => sleep(this.#clock, 0)) // [checkpoint-follows-calls]
-    if (this.#isOver || !scope.open) return
+    // The method may have thrown. Its branch must not go on as if this were saved, and nobody would catch an error.
+    if (this.#isOver || !scope.open) return new Promise(() => {})
     this.#saving = scope.save(this.#changeSoFar())
     await this.#saving
   }
