@@ -1,16 +1,17 @@
 // The calls that an actor's state already contains, with their results. They make retries harmless [exactly-once-in-state].
 //
 // - [keep-result-until-confirmed] An entry is removed only if its caller has confirmed the result (its low-water mark
-//   is above it), or if the committed registry says that the caller (a boot, or an actor's incarnation) is over, and so
+//   is above it, or it is in a confirmed range), or if the committed registry says that the caller (a boot, or an actor's incarnation) is over, and so
 //   refused for ever. Time never removes an entry.
-// - [expired-never-runs] A number below a stored low-water mark that is not in the table was answered and forgotten. It has
-//   expired, and is never executed again.
+// - [expired-never-runs] A number below a stored low-water mark, or in a stored range, that is not in the table was answered
+//   and forgotten. It has expired, and is never executed again.
 // - [call-table-replays] The table is part of the state: a `replay` of the records rebuilds the table that the live
 //   actor had. Otherwise the next host does not know which calls the state has.
 //
 // A caller numbers its calls across all actors. Direct calls to this actor (`path` is empty) have a low-water mark of
 // their own, which follows closely. Nested calls have the number of their root call, and share the low-water mark of
-// everything that the root caller has open.
+// everything that the root caller has open. A call that computes for an hour holds that mark down, so the caller also
+// confirms a range of numbers above it, like the selective acknowledgements of TCP.
 
 import { isBoot } from '../../mesh/ids.ts'
 import type { CallerId } from '../mesh-types.ts'
@@ -37,11 +38,18 @@ export interface FirstSend extends Omit<CallId, 'path'> {
 
 export const firstSend = object<FirstSend>({ caller: text<CallerId>(), n: count, force: optional(flag) })
 
+/** Call numbers, without `to`. */
+export type NumberRange = readonly [from: number, to: number]
+
+export const numberRange = tuple<NumberRange>(count, count)
+
 export interface CallLowWaterMarks {
   /** The caller's lowest unanswered number among direct calls to this actor; 0 in nested calls, which do not know it. */
   readonly own: number
   /** The caller's lowest unanswered number across all actors. */
   readonly all: number
+  /** Numbers above `all` that are answered too. Only while an old call is open. */
+  readonly confirmed?: NumberRange | undefined
 }
 
 /** A call as it is in a record. */
@@ -78,6 +86,8 @@ interface Entry {
 interface Caller {
   own: number
   all: number
+  /** All confirmed ranges that end above `all`, merged. */
+  ranges: readonly NumberRange[]
   /** Only for an actor: the highest number among its sends that the state contains. */
   sent: number
   /** Of its large results. */
@@ -94,6 +104,7 @@ export type CallTableData = readonly (readonly [
   all: number,
   entries: readonly (readonly [n: number, path: string, result: Uint8Array, sequence: number])[],
   sent?: number,
+  ranges?: readonly NumberRange[],
 ])[]
 
 export const callTableData = list(
@@ -103,6 +114,7 @@ export const callTableData = list(
     number,
     list(tuple(number, text(), bytes, number)),
     optional(number),
+    optional(list(numberRange)),
   ),
 )
 
@@ -117,6 +129,23 @@ function addPlaces(caller: Caller, n: number, path: string): void {
   }
 }
 
+const NO_RANGES: readonly NumberRange[] = []
+
+const covers = (ranges: readonly NumberRange[], from: number, to: number): boolean =>
+  ranges.some((range) => range[0] <= from && to <= range[1])
+
+function withRange(ranges: readonly NumberRange[], [from, to]: NumberRange): readonly NumberRange[] {
+  const touches = (range: NumberRange): boolean => range[0] <= to && from <= range[1]
+  const merged = ranges
+    .filter(touches)
+    .reduce((sum, range) => [Math.min(sum[0], range[0]), Math.max(sum[1], range[1])], [from, to])
+  return [...ranges.filter((range) => !touches(range)), merged]
+}
+
+/** Whether the caller needs no result of that call any more. */
+const isConfirmed = ({ own, all, ranges }: Caller, n: number, isNested: boolean): boolean =>
+  isNested ? n < all || covers(ranges, n, n + 1) : n < own
+
 export class CallTable {
   readonly #callers = new Map<CallerId, Caller>()
   #changes = 0
@@ -124,8 +153,8 @@ export class CallTable {
 
   static from(data: CallTableData): CallTable {
     const table = new CallTable()
-    for (const [boot, own, all, entries, sent = 0] of data) {
-      const caller: Caller = { own, all, sent, bytes: 0, entries: new Map() }
+    for (const [boot, own, all, entries, sent = 0, ranges = NO_RANGES] of data) {
+      const caller: Caller = { own, all, ranges, sent, bytes: 0, entries: new Map() }
       for (const [n, path, result, sequence] of entries) {
         table.#put(caller, { n, path, result, sequence })
         if (path !== '') addPlaces(caller, n, path)
@@ -138,21 +167,22 @@ export class CallTable {
   /** A copy for the next incarnation, whose records are numbered anew. All entries must be durable. */
   inherited(): CallTable {
     return CallTable.from(
-      this.toData().map(([id, own, all, entries, ...sent]) => [
+      this.toData().map(([id, own, all, entries, ...rest]) => [
         id,
         own,
         all,
         entries.map(([n, path, result]) => [n, path, result, 0]),
-        ...sent,
+        ...rest,
       ]),
     )
   }
 
   toData(): CallTableData {
-    return [...this.#callers].map(([boot, { own, all, sent, entries }]) => {
+    return [...this.#callers].map(([boot, { own, all, ranges, sent, entries }]) => {
       const lines = [...entries.values()].map(
         (entry) => [entry.n, entry.path, bytesOf(entry.result), entry.sequence] as const,
       )
+      if (ranges.length > 0) return [boot, own, all, lines, sent, ranges]
       return sent === 0 ? [boot, own, all, lines] : [boot, own, all, lines, sent]
     })
   }
@@ -184,7 +214,7 @@ export class CallTable {
     const entry = caller.entries.get(entryKey(id))
     if (entry !== undefined)
       return { kind: 'settled', result: bytesOf(entry.result), sequence: entry.sequence }
-    return { kind: id.n < (id.path === '' ? caller.own : caller.all) ? 'expired' : 'new' } // [expired-never-runs]
+    return { kind: isConfirmed(caller, id.n, id.path !== '') ? 'expired' : 'new' } // [expired-never-runs]
   }
 
   /** The path of the nested call that has this place in the work with that ID (nested-path.ts). */
@@ -211,17 +241,21 @@ export class CallTable {
   }
 
   /** Removes results that the caller has received [keep-result-until-confirmed]. */
-  raise(id: CallerId, lowWaterMarks: CallLowWaterMarks): void {
+  raise(id: CallerId, { own, all, confirmed }: CallLowWaterMarks): void {
     const known = this.#callers.get(id)
-    if (known !== undefined && lowWaterMarks.own <= known.own && lowWaterMarks.all <= known.all) return
+    const isNewRange = confirmed !== undefined && !covers(known?.ranges ?? NO_RANGES, ...confirmed)
+    if (known !== undefined && own <= known.own && all <= known.all && !isNewRange) return
     const caller = this.#caller(id)
     this.#changes++
-    caller.own = Math.max(caller.own, lowWaterMarks.own)
-    caller.all = Math.max(caller.all, lowWaterMarks.all)
+    caller.own = Math.max(caller.own, own)
+    caller.all = Math.max(caller.all, all)
+    if (isNewRange) caller.ranges = withRange(caller.ranges, confirmed)
+    if (caller.ranges.length > 0) caller.ranges = caller.ranges.filter(([, to]) => to > caller.all)
     for (const [key, entry] of caller.entries) {
-      if (entry.n < (entry.path === '' ? caller.own : caller.all)) this.#remove(caller, key)
+      if (isConfirmed(caller, entry.n, entry.path !== '')) this.#remove(caller, key)
     }
-    if (caller.places) for (const n of caller.places.keys()) if (n < caller.all) caller.places.delete(n)
+    if (caller.places)
+      for (const n of caller.places.keys()) if (isConfirmed(caller, n, true)) caller.places.delete(n)
   }
 
   /** The same for a table that is no part of a state, where low-water marks of unknown callers need not be kept. */
@@ -272,7 +306,7 @@ export class CallTable {
   #caller(id: CallerId): Caller {
     const known = this.#callers.get(id)
     if (known !== undefined) return known
-    const caller: Caller = { own: 0, all: 0, sent: 0, bytes: 0, entries: new Map() }
+    const caller: Caller = { own: 0, all: 0, ranges: NO_RANGES, sent: 0, bytes: 0, entries: new Map() }
     this.#callers.set(id, caller)
     return caller
   }

@@ -29,6 +29,8 @@ import {
   callTableData,
   type FirstSend,
   firstSend,
+  type NumberRange,
+  numberRange,
   type SettledCall,
 } from './call-table.ts'
 import { decode, encode } from './codec.ts'
@@ -286,8 +288,10 @@ export function snapshotOf<State>(
 export function encodeDelta(delta: DeltaBody): Uint8Array {
   const { patches, calls, taskQueue, key, restated, unrecorded, isHandOver, fields } = delta
   const lines = calls.map(
-    ({ caller, n, path, lowWaterMarks: { own, all }, result, retryOf }): CallLine =>
-      retryOf ? [caller, n, path, own, all, result, retryOf] : [caller, n, path, own, all, result],
+    ({ caller, n, path, lowWaterMarks: { own, all, confirmed }, result, retryOf }): CallLine => {
+      if (confirmed) return [caller, n, path, own, all, result, retryOf ?? null, confirmed]
+      return retryOf ? [caller, n, path, own, all, result, retryOf] : [caller, n, path, own, all, result]
+    },
   )
   const keyLine = key && keyLineOf(key, calls[0])
   const about = patches.length + (calls[0]?.result.length ?? 0)
@@ -299,7 +303,16 @@ export function encodeDelta(delta: DeltaBody): Uint8Array {
   return encode(taskQueue.length === 0 ? [patches, lines] : [patches, lines, taskQueue], about)
 }
 
-type CallLine = [SettledCall['caller'], number, string, number, number, Uint8Array, FirstSend?]
+type CallLine = [
+  SettledCall['caller'],
+  number,
+  string,
+  number,
+  number,
+  Uint8Array,
+  (FirstSend | null)?,
+  NumberRange?,
+]
 /** A null result stands for the result of the delta's call. */
 type KeyLine = [string, number, number, string, number, Uint8Array | null, boolean]
 
@@ -321,7 +334,18 @@ const deltaFields = tuple<
   ]
 >(
   bytes,
-  list(tuple(text(), number, text(), number, number, bytes, optional(firstSend))),
+  list(
+    tuple(
+      text(),
+      number,
+      text(),
+      number,
+      number,
+      bytes,
+      optional(nullable(firstSend)),
+      optional(numberRange),
+    ),
+  ),
   optional(list(taskQueueChange)),
   optional(nullable(tuple(text(), number, number, text(), number, nullable(bytes), flag))),
   optional(list(tuple(count, bytes))),
@@ -335,11 +359,11 @@ export function decodeDelta(body: Uint8Array): DeltaBody {
   const [patches, lines, taskQueue = [], keyLine, restated, unrecorded, isHandOver, fields] = deltaFields(
     decode(body),
   )
-  const calls = lines.map(([caller, n, path, own, all, result, retryOf]) => ({
+  const calls = lines.map(([caller, n, path, own, all, result, retryOf, confirmed]) => ({
     caller,
     n,
     path,
-    lowWaterMarks: { own, all },
+    lowWaterMarks: { own, all, ...(confirmed && { confirmed }) },
     result,
     ...(retryOf && { retryOf }),
   }))

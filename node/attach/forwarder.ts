@@ -199,14 +199,15 @@ export class Forwarder {
       throw tooManyCalls(this.#weight)
     }
     const { promise, resolve, reject } = Promise.withResolvers()
-    const number = to === undefined || run !== undefined ? undefined : this.#numbers.take(to)
+    const began = performance.now()
+    const number = to === undefined || run !== undefined ? undefined : this.#numbers.take(to, began)
     const open: Open = {
       request,
       number,
       resolve,
       reject,
       at: Date.now(),
-      began: performance.now(),
+      began,
       holders: 0,
       lost: 0,
     }

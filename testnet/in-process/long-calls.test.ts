@@ -41,6 +41,13 @@ class Plain extends Actor<{ done: string[] }> {
     await this.context.actor(Threaded, 'worker').work(first)
     return this.context.actor(Plain, 'other').with(options).work(second)
   }
+  large(): Uint8Array {
+    this.note('asked')
+    return new Uint8Array(1024 * 1024)
+  }
+  async fetch(): Promise<number> {
+    return (await this.context.actor(Plain, 'store').large()).length
+  }
   begin(how: 'send' | 'alarm' | 'step', timeoutMs?: number): void {
     if (how === 'send') void this.context.actor(Plain, this.context.name).send.control(['long'])
     else if (how === 'alarm') this.schedule.after(1, this.control, ['long'])
@@ -250,6 +257,20 @@ describe('[time-out-is-final]', () => {
     await finish(mesh, 'long')
     expect([call, begun]).toEqual([{ outcome: 1 }, ['long']])
   })
+})
+
+test('while a call computes, other actors still forget the results that its caller has', async () => {
+  const mesh = await start()
+  const call = open(mesh.actor(Threaded, 'worker').work('long'))
+  await mesh.advance('10 seconds')
+  const fetchMany = async (): Promise<void> => {
+    for (let round = 0; round < 40; round++) await mesh.actor(Plain, 'top').fetch()
+  }
+  await fetchMany()
+  await mesh.crash(mesh.hostOf(mesh.actor(Plain, 'store')))
+  await fetchMany()
+  await finish(mesh, 'long')
+  expect([call, (await mesh.actor(Plain, 'store').done()).length]).toEqual([{ outcome: 1 }, 80])
 })
 
 describe('through faults', () => {

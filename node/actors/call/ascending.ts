@@ -3,6 +3,8 @@
 
 export interface Place {
   readonly n: number
+  /** When it was added, if that matters. */
+  readonly at: number
   lower: Place | undefined
   higher: Place | undefined
 }
@@ -11,13 +13,16 @@ export class Ascending {
   #first: Place | undefined
   #last: Place | undefined
 
+  get first(): Place | undefined {
+    return this.#first
+  }
   get lowest(): number | undefined {
     return this.#first?.n
   }
 
   /** The number is higher than all before. */
-  add(n: number): Place {
-    const place: Place = { n, lower: this.#last, higher: undefined }
+  add(n: number, at = 0): Place {
+    const place: Place = { n, at, lower: this.#last, higher: undefined }
     if (this.#last === undefined) this.#first = place
     else this.#last.higher = place
     this.#last = place

@@ -3,7 +3,10 @@
 
 import type { CallId, CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
-import { Ascending } from './ascending.ts'
+import { Ascending, type Place } from './ascending.ts'
+
+/** A call that is open for this long may stay open for hours, so the numbers above it are confirmed as a range. */
+const OLD_MS = 5000
 
 /** Identifies a call, wherever it is sent. */
 export interface CallIdentity {
@@ -18,6 +21,8 @@ export class CallNumbers {
   readonly #mesh: { readonly boot: BootId }
   #next = 1
   readonly #all = new Ascending()
+  /** The highest open number that is old. */
+  #old: Place | undefined
   /** Only actors with unanswered calls. */
   readonly #perActor = new Map<ActorKey, Ascending>()
 
@@ -25,24 +30,34 @@ export class CallNumbers {
     this.#mesh = mesh
   }
 
-  /** For a new call to that actor. */
-  take(actor: ActorKey): Required<CallIdentity> {
+  /** For a new call to that actor. `now`: on the monotonic clock. */
+  take(actor: ActorKey, now: number): Required<CallIdentity> {
     const n = this.#next++
     const own = this.#perActor.get(actor) ?? new Ascending()
     if (own.lowest === undefined) this.#perActor.set(actor, own)
-    const amongAll = this.#all.add(n)
+    const amongAll = this.#all.add(n, now)
     const amongOwn = own.add(n)
+    for (let next = this.#old?.higher ?? this.#all.first; next && next.at <= now - OLD_MS; next = next.higher)
+      this.#old = next
     let isOpen = true
     return {
       id: { caller: this.#mesh.boot, n, path: '' },
-      lowWaterMarks: () => ({ own: own.lowest ?? n, all: this.#all.lowest ?? n }),
+      lowWaterMarks: () => this.#withRange({ own: own.lowest ?? n, all: this.#all.lowest ?? n }),
       settle: () => {
         if (!isOpen) return
         isOpen = false
+        if (this.#old === amongAll) this.#old = amongAll.lower
         this.#all.remove(amongAll)
         own.remove(amongOwn)
         if (own.lowest === undefined) this.#perActor.delete(actor)
       },
     }
+  }
+
+  /** No number between two neighbours in the list is open [keep-result-until-confirmed]. */
+  #withRange(marks: CallLowWaterMarks): CallLowWaterMarks {
+    if (this.#old === undefined) return marks
+    const [from, to] = [this.#old.n + 1, this.#old.higher?.n ?? this.#next]
+    return from < to ? { ...marks, confirmed: [from, to] } : marks
   }
 }

@@ -467,9 +467,11 @@ export class Client {
     // Hooks have no ID from which their calls could derive theirs, and an app has given up that of a call that it has aborted.
     const named = calls?.hasCleanedUp && !ofStep ? undefined : calls?.begin(init)
     const afterCheckpoint = calls?.lowWaterMark
-    const lowWaterMarks = { own: 0, all: scope.lowWaterMarks.all }
     await unlessAborted(signal, scope.pass(), () => cancelled(target, method, signal, executedBefore(scope)))
-    if (afterCheckpoint !== undefined) lowWaterMarks.all = afterCheckpoint()
+    // After a checkpoint, the call has a number of its actor, of which the marks of the outer call say nothing.
+    const lowWaterMarks = afterCheckpoint
+      ? { own: 0, all: afterCheckpoint() }
+      : { ...scope.lowWaterMarks, own: 0 }
     if (named === undefined) return this.#start(scope, init, done, failed)
     const { id, seed, key } = named
     this.#start(

@@ -565,11 +565,11 @@ export class OutgoingCall implements Waiting, Listener {
     const { exchange, clock, numbers } = this.#services
     const { target, method, args, chain, system, durability, trace, failures, after, alarm, key } = this.#init
     const hasNewId = this.#identity === undefined
-    this.#identity ??= this.#init.identity ?? numbers.take(target.key)
+    const now = clock.now()
+    this.#identity ??= this.#init.identity ?? numbers.take(target.key, now)
     const { epoch } = entry
     const { incarnation } = this.#init
     const ended = this.#services.mesh.registry!.endedSenders
-    const now = clock.now()
     const isLate = !isNew && Number.isFinite(this.#sent?.at)
     if (isNew || hasNewId || this.#sent === undefined) {
       this.#stopListening() // [latest-attempt-counts]

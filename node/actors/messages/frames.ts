@@ -6,6 +6,7 @@ import {
   type FirstSend,
   firstSend,
   callId as id,
+  numberRange,
 } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, callKey } from '../../../checkpoint/records/key-table.ts'
 import { type Seed, seed } from '../../../checkpoint/records/seed.ts'
@@ -215,7 +216,7 @@ const frame = variants<Frame, 'kind'>('kind', {
   call: {
     token: name,
     id,
-    lowWaterMarks: object<CallLowWaterMarks>({ own: count, all: count }),
+    lowWaterMarks: object<CallLowWaterMarks>({ own: count, all: count, confirmed: optional(numberRange) }),
     chain: list(actor),
     actor,
     incarnation: optional(count),

@@ -24,6 +24,13 @@ const again = fc.tuple(call, count).map(([frame, lost]): CallFrame => ({ ...fram
 const following = fc.tuple(call, count).map(([frame, after]): CallFrame => ({ ...frame, after }))
 const key = fc.record({ name: text, digest: text, n: count, floor: count, isSession: fc.boolean() })
 const keyed = fc.tuple(call, key).map(([frame, key]): CallFrame => ({ ...frame, key }))
+const flagged = fc.tuple(fc.oneof(call, again, keyed), count, count).map(
+  ([frame, from, to]): CallFrame => ({
+    ...frame,
+    isTimed: true,
+    lowWaterMarks: { ...frame.lowWaterMarks, confirmed: [from, to] },
+  }),
+)
 const result: fc.Arbitrary<Frame> = fc.record({
   kind: fc.constant('answer' as const),
   token: text,
@@ -33,7 +40,7 @@ const result: fc.Arbitrary<Frame> = fc.record({
 describe('packed frames', () => {
   test('the usual call and its result come back unchanged', () => {
     fc.assert(
-      fc.property(fc.oneof(call, again, following, keyed, result), (frame) => {
+      fc.property(fc.oneof(call, again, following, keyed, flagged, result), (frame) => {
         expect(readBody(pack(frame))).toEqual(frame)
       }),
     )

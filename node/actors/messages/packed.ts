@@ -19,6 +19,7 @@ const CALL_KEYED = 5
 /** The bits of a call's flags. */
 const DROPS_RESULT = 1
 const IS_TIMED = 2
+const HAS_RANGE = 4
 
 /** Reads a frame as it arrived, packed or not. Undefined if no peer sends such a frame. */
 export const readBody = (body: unknown): Frame | undefined => (isBytes(body) ? unpack(body) : readFrame(body))
@@ -38,9 +39,12 @@ export function pack(body: unknown): Uint8Array | undefined {
       Math.ceil(leftMs),
       frame.asOf ?? 0,
       seed.at,
-      (frame.dropsResult ? DROPS_RESULT : 0) | (frame.isTimed ? IS_TIMED : 0),
+      (frame.dropsResult ? DROPS_RESULT : 0) |
+        (frame.isTimed ? IS_TIMED : 0) |
+        (lowWaterMarks.confirmed ? HAS_RANGE : 0),
       frame.version === undefined ? 0 : frame.version + 1,
     ]
+    if (lowWaterMarks.confirmed) counts.push(...lowWaterMarks.confirmed)
     if (key !== undefined) {
       if ((lost ?? after) !== undefined) return undefined
       counts.push(key.n, key.floor, Number(key.isSession))
@@ -105,13 +109,15 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   if (seedId.length > MAX_SEED_ID) return undefined
   const hashes = bytes[0] === CALL_KEYED ? { name: reader.text(), digest: reader.text() } : undefined
   const id = { caller, n: reader.count(), path: '' }
-  const lowWaterMarks = { own: reader.count(), all: reader.count() }
+  const marks = { own: reader.count(), all: reader.count() }
   const epoch = reader.count()
   const leftMs = reader.count()
   const asOf = reader.count()
   const seed = { id: seedId, at: reader.count() }
   const flags = reader.count()
   const version = reader.count() - 1
+  const lowWaterMarks =
+    (flags & HAS_RANGE) === 0 ? marks : { ...marks, confirmed: [reader.count(), reader.count()] as const }
   const lost = bytes[0] === CALL_AGAIN ? reader.count() : undefined
   const after = bytes[0] === CALL_AFTER ? reader.count() : undefined
   const key = hashes && {

@@ -109,7 +109,7 @@ export class Transaction {
   #nextAttempt(): TransactionCalls {
     const { init, steps, running } = this.#coordinator
     const { since, root, method, isReadOnly, chain, seed } = this.#init
-    const { id, settle } = init.numbers.take(OF_APP)
+    const { id, settle } = init.numbers.take(OF_APP, steps.clock.now())
     this.#first ??= id.n
     this.#settle = settle
     this.#attempts++
