@@ -41,6 +41,21 @@ class Plain extends Actor<{ done: string[] }> {
     await this.context.actor(Threaded, 'worker').work(first)
     return this.context.actor(Plain, 'other').with(options).work(second)
   }
+  /** Makes a checkpoint before each piece of work. */
+  async train(names: string[]): Promise<number> {
+    for (const name of names) {
+      if (this.state.done.includes(name)) continue
+      await this.checkpoint()
+      await this.work(name)
+    }
+    return this.state.done.length
+  }
+  delegate(names: string[]): Promise<number> {
+    return this.context.actor(Threaded, 'worker').train(names)
+  }
+  stop(): void {
+    this.workflows.cancel('flow')
+  }
   large(): Uint8Array {
     this.note('asked')
     return new Uint8Array(1024 * 1024)
@@ -153,6 +168,20 @@ describe('[only-computations-run-long]', () => {
     const calls = [plain.work('a'), plain.work('b'), mesh.actor(Primary, 'one').noteAt('busy')].map(open)
     await mesh.advance('32 seconds')
     expect(calls.map(({ outcome }) => outcome)).toEqual(['CALL_TIMEOUT', 'CALL_TIMEOUT', expect.any(String)])
+  })
+
+  test('a method on the thread of its peer has time while it makes checkpoints, and no longer', async () => {
+    const mesh = await start()
+    const names = ['a', 'b', 'c', 'd', 'e']
+    const call = open(mesh.actor(Plain, 'top').train([...names, 'hung']))
+    for (const name of names) {
+      await mesh.advance('20 seconds')
+      await finish(mesh, name)
+    }
+    await mesh.advance('30 seconds')
+    expect(call).toEqual({})
+    await mesh.advance('31 seconds')
+    expect([call, aborted.at(-1)]).toEqual([{ outcome: 'CALL_TIMEOUT' }, 'hung'])
   })
 
   test('a controller makes many calls that are each too short for a poll', async () => {
@@ -274,6 +303,27 @@ test('while a call computes, other actors still forget the results that its call
 })
 
 describe('through faults', () => {
+  test('a worker below a long time-out goes on from a checkpoint that is older than a lease', async () => {
+    const mesh = await start()
+    const worker = mesh.actor(Threaded, 'worker')
+    const call = open(mesh.actor(Plain, 'top').with({ timeoutMs: 3_600_000 }).delegate(['long']))
+    await mesh.advance('3 minutes')
+    await mesh.crash(mesh.hostOf(worker))
+    await mesh.advance('3 minutes')
+    await finish(mesh, 'long')
+    expect([call, await mesh.node.deadLetters()]).toEqual([{ outcome: 1 }, []])
+  })
+
+  test('[lease-needs-a-waiter] a cancelled workflow stops the computation below its step', async () => {
+    const mesh = await start()
+    const top = mesh.actor(Plain, 'top')
+    await top.begin('step')
+    await mesh.advance('2 minutes')
+    await top.stop()
+    await mesh.advance('70 seconds')
+    expect(aborted).toContain('long')
+  })
+
   test.each([{}, { idempotencyKey: 'job' }])(
     'a call with %o outlasts failovers of worker and controller, and a deployment',
     async (options) => {

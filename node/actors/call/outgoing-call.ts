@@ -403,6 +403,8 @@ export class OutgoingCall implements Waiting, Listener {
       !this.#services.mesh.registry?.attached.has(this.#init.identity!.id.caller as BootId)
     )
       return this.#expire('the mesh has forgotten the process that made this call. Make a new one', 'unknown')
+    if (this.isLeased && this.#init.isDetached?.())
+      return this.#expire('the process that made this call has gone', 'unknown') // [lease-needs-a-waiter]
     if (this.#init.isTooLate) return this.#unavailable('this peer is leaving its mesh', PAUSE_MOST_MS)
     if (this.#expired === this.#services.mesh.boot) return this.#awaitBoot()
     const located = locate(this.#services.mesh, this.to)
@@ -502,8 +504,8 @@ export class OutgoingCall implements Waiting, Listener {
 
   /** [lease-needs-a-waiter] */
   get #isAbandoned(): boolean {
-    const { isOrphan, isDetached, outer } = this.#init
-    return isOrphan?.() === true || isDetached?.() === true || outer?.scope.signal.aborted === true
+    const { isOrphan, outer } = this.#init
+    return isOrphan?.() === true || outer?.scope.signal.aborted === true
   }
 
   /** The end of a lease that begins now [time-out-is-final]. */

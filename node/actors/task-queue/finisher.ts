@@ -111,7 +111,9 @@ export class Finisher {
   /** A call that goes on from a checkpoint keeps its ID, so its caller's retry joins it, and can cancel it. */
   #ofCaller({ call, deadline, dropsResult }: Progress): Partial<CallFrame> {
     const leaseMs = dropsResult ? NO_LIMIT_MS : DEFAULT_TIMEOUT_MS
-    const leftMs = deadline === undefined ? leaseMs : deadline - this.#init.services.clock.wall()
+    const storedMs = deadline === undefined ? leaseMs : deadline - this.#init.services.clock.wall()
+    // The deadline of a nested call may have been only the end of a lease, which was renewed after the checkpoint.
+    const leftMs = call.path === '' ? storedMs : Math.max(storedMs, leaseMs)
     return { id: call, leftMs, isTimed: deadline === undefined ? undefined : true, dropsResult, alarm: true }
   }
 
