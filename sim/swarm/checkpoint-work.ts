@@ -4,12 +4,13 @@
 //
 // - Each round has one count and one note. A further count needs a run that has ended before the round's checkpoint.
 // - A job returns once, and all answers are that result. After a checkpoint it needs no caller, and nobody has to wake its actor.
-// - No other write comes between a checkpoint and the rest of its method.
+// - No other write comes between a checkpoint and the rest of its method, unless a run fails or is quarantined.
 // - A read shows a checkpoint, and at least the last one that a method or a reader has seen.
 // - Random IDs never repeat, and the call's key and time stay the same.
 // - The tally forgets the results of earlier rounds.
 
 import { actorKey } from '../../mesh/ids.ts'
+import { MOST_LOST } from '../../mesh/registry/poison-checks.ts'
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
@@ -122,9 +123,13 @@ export class CheckpointWork {
   }
 
   /** The classes for a new process. */
-  classes({ clock }: SimPeer) {
+  classes({ clock, driver }: SimPeer) {
     const { isolated, own } = this.#profile
     const [jobs, random, saw] = [this.#jobs, this.#random, this.#saw.bind(this)]
+    const hasQuarantine = (name: string, key = actorKey('Trainer', name)): boolean =>
+      (driver.registry?.shards.of(key)?.poisonChecks ?? []).some(
+        ({ actor, lost }) => actor === key && lost >= MOST_LOST,
+      )
     const retry = { attempts: Number.POSITIVE_INFINITY, delayMs: 100, maxDelayMs: 1000 }
 
     class Trainer extends Actor<State> {
@@ -143,7 +148,8 @@ export class CheckpointWork {
         const { job, shape, rounds } = plan
         const { state, context } = this
         const [witness, tally] = [jobs[job]!, context.actor(Tally, 'tally')]
-        if (state.open !== undefined && state.open !== job) state.jobs.get(state.open)!.isOvertaken = true
+        if (state.open !== undefined && state.open !== job && !hasQuarantine(context.name))
+          state.jobs.get(state.open)!.isOvertaken = true
         state.open = job
         if (!state.jobs.has(job)) {
           const [steps, contexts] = [branchesOf(plan).map(() => 0), new Set<string>()]
