@@ -29,7 +29,7 @@ const LONG_SIDE_BY_SIDE = [
   'mesh/membership/simulation.test.ts',
   'node/actors/activation/exactly-once.test.ts',
   'cli/bad-input.test.ts',
-  'testnet/in-process/{finishing,many-workflows,reruns,restored-steps,transaction-crashes}.test.ts',
+  'testnet/in-process/{checkpoint-crashes,finishing,many-workflows,reruns,restored-steps,transaction-crashes}.test.ts',
   'test/fuzz/*.test.ts',
   'test/{package,snippets}.test.ts',
 ]
