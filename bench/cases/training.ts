@@ -69,7 +69,10 @@ async function onMesh(mesh: Mesh, name: string, training: Training): Promise<Rou
 
 async function rowsOf(bench: Bench, group: string, measure: (round: number) => Promise<Round>) {
   const rounds: Round[] = []
-  while (rounds.length < bench.rounds) rounds.push(await measure(rounds.length))
+  while (rounds.length < bench.rounds) {
+    rounds.push(await measure(rounds.length))
+    bench.say(`${group}: ${JSON.stringify(rounds.at(-1))}`) // A round takes more than a minute.
+  }
   return Object.entries(UNITS).map(([key, [name, unit]]): MetricRow => {
     return {
       kind: 'metric',
