@@ -38,7 +38,6 @@ const LONG_SIDE_BY_SIDE = [
 const LONG_MESHES = [
   'cli/{archive,check,node-http,process,rescue,self-restore,servers}.test.ts',
   'cli/{actors/migrate,actors/restore,members/members,testnet/*}.test.ts',
-  'examples/training.test.ts',
   'node/**/*.real.test.ts',
   'node/attach/*.test.ts',
   'node/ops/dash/{dash,states}.test.ts',
@@ -69,7 +68,7 @@ const INTEGRATIONS = [
   'node/adapters/langgraph/{saver,saver.real,validation}.test.ts',
   'node/adapters/{process-peer,next/runtime}.test.ts',
   'cli/dev.test.ts',
-  'examples/{basket,chat,examples,postgres-table,starter,tracker,tutorial,workflows}.test.ts',
+  'examples/{basket,chat,examples,postgres-table,starter,tracker,training,tutorial,workflows}.test.ts',
 ]
 
 /** Suites that other projects publish for their adapters. They are not counted among our tests. */

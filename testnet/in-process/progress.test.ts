@@ -165,24 +165,30 @@ test.each([{}, { idempotencyKey: 'k' }])('a cancellation ends a resumed call wit
 })
 
 test.each([
-  ['is lost in a failover ends the call with its lease', true, 3],
-  ['never comes, because the caller has died, lets the call go on', false, 6],
-])('a cancellation that %s', async (_, isCancelled, steps) => {
-  const { mesh, job, reach, expectDone } = await stage(isCancelled ? 4 : 1)
+  ['was cancelled in a failover ends with its lease', true, 10, false],
+  ['has lost its caller goes on', false, 10, true],
+  ['has lost its caller, and then hangs, is ended', false, 300, false],
+])('a call that %s', async (_, isCancelled, secondsPerStep, isFinished) => {
+  const { mesh, job, reach } = await stage(isCancelled ? 4 : 1)
   const stop = new AbortController()
   const caller = isCancelled ? job : mesh.peer(0).actor(Job, 'one')
   caller
     .with({ signal: stop.signal })
-    .run(6)
+    .run(12)
     .catch(() => {})
-  await reach(3)
-  const [host, resumed] = [mesh.hostOf(job), reach(3)]
+  await reach(1)
+  let goOn = () => {}
+  compute = () => new Promise<void>((resolve) => (goOn = resolve))
+  const host = mesh.hostOf(job)
   await mesh.crash(host)
   if (isCancelled) stop.abort()
   await mesh.restart(host)
-  await mesh.advance('2 minutes')
-  ;(await resumed)()
-  await expectDone(steps, Math.max(4, steps))
+  for (let n = 0; n < 14; n++) {
+    await mesh.advance(secondsPerStep * 1000)
+    goOn()
+    await mesh.settle()
+  }
+  expect((await job.progress()).step === 12).toBe(isFinished)
 })
 
 test('a restart ends a send at its next checkpoint, and its dead letter goes on from there', async () => {

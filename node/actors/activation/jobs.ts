@@ -124,8 +124,13 @@ export function isComputation({ isInThread, checkpointedAt = -Infinity, waits }:
  * Such a job renews its own lease, because it has to be finished even if its caller has died [enqueued-call-finishes]. A caller
  * that has cancelled it, or set a time-out, does not want it to go on for hours.
  */
-const outlivesCaller = ({ frame, isEntered, replies }: Job): boolean =>
-  isFromTaskQueue(frame.id) || (isEntered === true && !frame.isTimed && replies.size > 0)
+function outlivesCaller({ frame, isEntered, replies, checkpoints }: Job, { isGone }: Services): boolean {
+  const { id, key, ofStep, isTimed } = frame
+  if (isFromTaskQueue(id)) return true
+  if (isTimed) return false
+  if (checkpoints) return key !== undefined || ofStep === true || isGone(id.caller) // [checkpointed-call-outlives-caller]
+  return isEntered === true && replies.size > 0
+}
 
 function unwatch(job: Job): void {
   job.timer?.cancel()
@@ -511,9 +516,7 @@ export class Jobs {
     const pauseMs = (): number =>
       Math.max(leftMs() - DEFAULT_TIMEOUT_MS + POLL_MS, Math.min(leftMs(), POLL_MS))
     const look = (): void => {
-      const { id, isTimed } = job.frame
-      const isOrphan = job.checkpoints && !isTimed && this.#services.isGone(id.caller) // [checkpointed-call-outlives-caller]
-      if (isOrphan || (outlivesCaller(job) && this.#computes(job)))
+      if (outlivesCaller(job, this.#services) && this.#computes(job))
         job.deadline = Math.max(job.deadline, this.#clock.now() + DEFAULT_TIMEOUT_MS)
       if (leftMs() > 0) job.timer = this.#clock.setTimer(pauseMs(), look)
       else job.cancellation.cancel()

@@ -101,9 +101,7 @@ function continueFrom(
   })
   job.checkpoints = progress.count
   job.checkpointedAt = clock.now() - Math.max(0, clock.wall() - progress.at)
-  const { id, key, ofStep, isTimed } = job.frame
-  const needsNoLease = key !== undefined || ofStep || isSend(id) // [enqueued-call-finishes]
-  if (needsNoLease && !isTimed) job.deadline = clock.now() + NO_LIMIT_MS
+  if (isSend(job.frame.id)) job.deadline = clock.now() + NO_LIMIT_MS // Also if its actor has resumed it.
 }
 
 /** Resolves when the checkpoint is durable, and the method may go on. Never settles if the call moves. */
