@@ -17,11 +17,9 @@ export interface Training {
 /** Changes every weight, to values that do not compress. */
 export function takeStep(weights: Float64Array, step: number, { passes, trace }: Training): void {
   appendFileSync(trace, `${step} ${process.pid} ${Date.now()}\n`)
-  for (let pass = 0; pass < passes; pass++) descend(weights, step + pass)
-}
-
-function descend(weights: Float64Array, target: number): void {
-  for (let i = 0; i < weights.length; i++) weights[i]! -= 0.001 * (weights[i]! - (target + i))
+  // With a function for each pass, steps became five times slower after some seconds, also in the plain loop.
+  for (let target = step; target < step + passes; target++)
+    for (let i = 0; i < weights.length; i++) weights[i]! -= 0.001 * (weights[i]! - (target + i))
 }
 
 export const sumOf = (weights: Float64Array): number => weights.reduce((sum, weight) => sum + weight)
