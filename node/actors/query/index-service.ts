@@ -509,9 +509,10 @@ export class IndexService {
     const found = await this.#table!.holders(replica.stored, keys, 2)
     if (!replica.indexer!.isServing) throw new Error('has just changed its replica')
     const outdated = Math.max(before, outdatedIn(replica.stored, definition)) // [one-function-per-claim]
-    // [unknown-key-may-be-any]. Two such actors must not keep each other from being repaired.
+    // [unknown-key-may-be-any]. Such actors keep nobody from a repair who is one of them, or has the values already.
     const others = Math.max(doubtful, doubtfulIn(replica.stored, definition)) - Number(isDoubtful)
-    if (outdated === 0 && others > 0 && !(isDoubtful && isRepair)) return whyInDoubt(replica, others)
+    const mayRepair = isRepair && (isDoubtful || found.every((holders) => holders.includes(name)))
+    if (outdated === 0 && others > 0 && !mayRepair) return whyInDoubt(replica, others)
     // Also if most actors have failed: their repair takes values, too.
     if (outdated === 0) return keys.flatMap((key, n) => (found[n]!.length > 0 ? [[key, found[n]!]] : []))
     const { why } = await this.#statusOf(replica)
