@@ -22,8 +22,6 @@ import { peerNames } from './helpers/peers.ts'
 
 const NONE =
   'This peer knows of no archive. To back the mesh up continuously, start its hosts with --archive <directory or s3://bucket/prefix>.'
-const UNCONDITIONAL =
-  "warning: this store ignores conditional writes (If-None-Match). So two peers or two meshes can overwrite each other's manifests, for example when the archiver changes. Use a store or a version of it that supports them"
 
 const verifyCommand: CommandSpec = {
   usage: 'verify [address]',
@@ -99,17 +97,13 @@ async function show(run: Run): Promise<ExitCode> {
   return problem === undefined ? EXIT.ok : EXIT.failed
 }
 
-function verifiedText(
-  { address, timelines, problems, ignoresConditions }: ArchiveVerified,
-  isRunning: boolean,
-): string {
+function verifiedText({ address, timelines, problems }: ArchiveVerified, isRunning: boolean): string {
   const advice = isRunning
     ? 'The mesh now uploads again those that it still uses. Any that a second verification still names are needed only by earlier moments, which cannot be restored until you put them back'
     : 'Moments that need them cannot be restored until you put them back. If the mesh runs, "mesh archive verify" without an address has it upload again what it still uses'
   return [
     ...timelines.map(timelineText),
     ...problems.map(({ object, why }) => `bad: ${object} ${why}\n`),
-    ignoresConditions ? wrap(UNCONDITIONAL, '  ', '') : '',
     problems.length === 0
       ? `${address} is sound\n`
       : wrap(`${address} has ${count(problems.length, 'bad object')}. ${advice}.`),

@@ -480,17 +480,6 @@ test('hosts warn if they differ in their archives, and if none can write it any 
   expect(texts(third)).toMatch(/^the archive memory has nothing after \S+ no live peer can write it[^\n]+$/)
 })
 
-test('a verification finds a store that ignores conditional writes, and leaves nothing in it', async () => {
-  const { at, objects, caughtUp } = await archivedMesh(1)
-  const verify = () => at.mesh.await(at.runtimes.get(at.head)!.archiver.verify())
-  await caughtUp()
-  expect(await verify()).not.toHaveProperty('ignoresConditions')
-  objects.put = async (name, bytes) => Boolean(objects.objects.set(name, bytes))
-  const names = [...objects.objects.keys()]
-  expect(await verify()).toMatchObject({ problems: [], ignoresConditions: true })
-  expect([...objects.objects.keys()]).toEqual(names)
-})
-
 test('[writer-ends-with-boot]: an archiver that was frozen for long does not write among the manifests that were removed meanwhile', async () => {
   const mesh = await archivedMesh(3)
   const { at, objects } = mesh

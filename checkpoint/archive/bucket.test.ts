@@ -1,14 +1,16 @@
-// Against SeaweedFS, which is skipped where `weed` is not installed. A scripted server gives the answers of other stores.
+// Against SeaweedFS, MinIO and Garage, each of which is skipped where it is not installed. A scripted server gives the answers of other stores.
 
 import { execFile } from 'node:child_process'
-import { randomUUID } from 'node:crypto'
+import { createHash, randomUUID } from 'node:crypto'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { inspect, promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { BucketObjects } from './bucket.ts'
 import { bucketPlaceOf, type Credentials } from './bucket-place.ts'
-import { StoreUnavailable } from './object-store.ts'
+import { MOST_READ_BYTES, StoreUnavailable } from './object-store.ts'
+import { probe, probeName } from './probe.ts'
 import { conformsToObjectStore, namesIn, textOf } from './test-support/conformance.ts'
+import { isInstalled, type Server, startGarage, startMinio } from './test-support/other-servers.ts'
 import { hasSeaweed, listen, type Seaweed, startSeaweed } from './test-support/seaweed.ts'
 
 const BYTES = Buffer.from('bytes')
@@ -32,6 +34,36 @@ async function expectAllUnavailable(store: BucketObjects, advice: string): Promi
   await Promise.all(requests.map((request) => expectUnavailable(request, advice)))
 }
 
+const lacksOf = async (store: BucketObjects, now = Date.now()) =>
+  (await probe(store, probeName(now), now)).map(({ ability }) => ability)
+
+describe.each([
+  ['minio', startMinio, true],
+  ['garage', startGarage, false],
+] as const)('a bucket of %s (needs it on the PATH)', (program, start, hasConditions) => {
+  describe.runIf(isInstalled(program))('as a store', () => {
+    let server: Server
+    beforeAll(async () => {
+      server = await start()
+    })
+    afterAll(() => server?.stop())
+
+    conformsToObjectStore(
+      async () => {
+        const url = server.url(randomUUID())
+        return () => open(url, server.credentials)
+      },
+      { hasConditions },
+    )
+
+    test('the probe finds out whether it keeps conditions, and leaves nothing', async () => {
+      const store = open(server.url(randomUUID()), server.credentials)
+      expect(await lacksOf(store)).toEqual(hasConditions ? [] : ['conditions'])
+      expect(await namesIn(store)).toEqual([])
+    })
+  })
+})
+
 describe.skipIf(!hasSeaweed)('a bucket of SeaweedFS (needs weed on the PATH)', () => {
   let seaweed: Seaweed
   beforeAll(async () => {
@@ -54,6 +86,15 @@ describe.skipIf(!hasSeaweed)('a bucket of SeaweedFS (needs weed on the PATH)', (
     await store.remove(names)
     expect(seaweed.counts.requests).toBe(4)
     expect(await namesIn(store)).toEqual([])
+  })
+
+  test('a probe finds no lack, and removes only the old objects of other probes', async () => {
+    const store = fresh()
+    const now = Date.now()
+    const [old, ...kept] = [probeName(now - 86_400_000), probeName(now - 1000), 'probes/notes']
+    for (const name of [old!, ...kept]) await store.put(name, BYTES)
+    expect(await lacksOf(store, now)).toEqual([])
+    expect(await namesIn(store)).toEqual(kept)
   })
 
   test('a missing bucket is not a missing object', async () => {
@@ -116,10 +157,14 @@ describe.skipIf(!hasSeaweed)('a bucket of SeaweedFS (needs weed on the PATH)', (
 describe('the answers of other stores', () => {
   type Answer = (response: ServerResponse, request: IncomingMessage) => unknown
 
-  /** Gives the answers in turn, and the last one for ever. */
-  async function scripted(answers: readonly Answer[], options = {}) {
+  /** Gives the answers in turn, and the last one for ever. HEAD finds nothing, unless `hasHeads`. */
+  async function scripted(
+    answers: readonly Answer[],
+    { hasHeads = false, ...options }: { hasHeads?: boolean; patienceMs?: number } = {},
+  ) {
     const seen: IncomingMessage[] = []
     const server = createServer((request, response) => {
+      if (request.method === 'HEAD' && !hasHeads) return void response.writeHead(404).end()
       const answer = answers[seen.push(request) - 1] ?? answers.at(-1)!
       request.resume().on('end', () => answer(response, request))
     })
@@ -180,23 +225,129 @@ describe('the answers of other stores', () => {
   test.each([true, false])(
     'a put whose answer was lost knows whether the object is its own: %s',
     async (isOwn) => {
-      const { store, seen } = await scripted([
-        (response) => response.destroy(),
-        refusal(412, 'PreconditionFailed'),
-        (response) =>
-          response
-            .setHeader('x-amz-meta-writer', isOwn ? seen[0]!.headers['x-amz-meta-writer']! : 'other')
-            .end(),
-      ])
+      const { store, seen } = await scripted(
+        [
+          refusal(404, ''),
+          (response) => response.destroy(),
+          refusal(412, 'PreconditionFailed'),
+          (response) =>
+            response
+              .setHeader('x-amz-meta-writer', isOwn ? seen[1]!.headers['x-amz-meta-writer']! : 'other')
+              .end(),
+        ],
+        { hasHeads: true },
+      )
       expect(await store.put('a', BYTES)).toBe(isOwn)
     },
   )
 
-  test('without conditions, it looks first', async () => {
-    const { store, seen } = await scripted([refusal(501, 'NotImplemented'), refusal(404, ''), ok()])
+  test.each([
+    ['refuses', [refusal(501, 'NotImplemented'), refusal(404, '')], 'HEAD PUT* HEAD PUT HEAD'],
+    ['ignores', [], 'HEAD PUT* HEAD'],
+  ])('in a store that %s conditions, a put looks first', async (_, answers, expected) => {
+    const { store, seen } = await scripted([refusal(404, ''), ...answers, ok()], { hasHeads: true })
     expect([await store.put('a', BYTES), await store.put('a', BYTES)]).toEqual([true, false])
     const requests = seen.map(({ method, headers }) => `${method}${headers['if-none-match'] ?? ''}`)
-    expect(requests).toEqual(['PUT*', 'HEAD', 'PUT', 'HEAD'])
+    expect(requests.join(' ')).toBe(expected)
+  })
+
+  test('once a condition has failed, a put is one request', async () => {
+    const { store, seen } = await scripted([ok(), refusal(412, 'PreconditionFailed'), ok()], {
+      hasHeads: true,
+    })
+    expect([await store.probeConditions('probe'), await store.put('a', BYTES)]).toEqual([true, true])
+    expect(seen.map(({ method }) => method)).toEqual(['PUT', 'PUT', 'PUT'])
+  })
+
+  test('puts and deletions have Content-MD5, and no other checksum', async () => {
+    const { store, seen } = await scripted([ok(), ok('<DeleteResult></DeleteResult>')])
+    await store.put('a', BYTES)
+    await store.remove(['a'])
+    expect(seen[0]!.headers['content-md5']).toBe(createHash('md5').update(BYTES).digest('base64'))
+    for (const { headers } of seen)
+      expect(Object.keys(headers).filter((name) => /md5|checksum/.test(name))).toEqual(['content-md5'])
+  })
+
+  test('a store that deletes no batches is asked for each object', async () => {
+    const { store, seen } = await scripted([refusal(501, 'NotImplemented'), refusal(404, 'NoSuchKey'), ok()])
+    await store.remove(['a', 'b'])
+    expect(seen.map(({ method }) => method)).toEqual(['POST', 'DELETE', 'DELETE'])
+  })
+
+  const page = (keys: readonly string[], next?: string): string =>
+    `<ListBucketResult><IsTruncated>${next !== undefined}</IsTruncated><NextContinuationToken>${next}</NextContinuationToken>${keys
+      .map((key) => `<Contents><Key>${key}</Key></Contents>`)
+      .join('')}</ListBucketResult>`
+
+  test('a listing may have empty pages, repeats, and keys that were not asked for', async () => {
+    const { store } = await scripted([
+      ok(page(['a/2', 'a/', 'ab/1', 'a/../b', '/a/1'], 'x')),
+      ok(page([], 'y')),
+      ok(page(['a/2', 'a/1'])),
+    ])
+    expect(await namesIn(store, 'a/')).toEqual(['a/1', 'a/2'])
+  })
+
+  test('[store-reads-are-bounded]: a listing whose pages go round in a circle ends', async () => {
+    let pages = 0
+    const { store } = await scripted([(response) => response.end(page([], `${pages++ % 2}`))])
+    await expectUnavailable(store.list(''), 'does not end')
+  })
+
+  const endless =
+    (status: number): Answer =>
+    (response) => {
+      const write = () => response.write(Buffer.alloc(1e6, ' '))
+      response.writeHead(status).on('drain', write)
+      write()
+    }
+
+  test('[store-reads-are-bounded]: an object without end is cut off', async () => {
+    const { store } = await scripted([endless(200)])
+    expect((await store.get('a'))?.length).toBe(MOST_READ_BYTES)
+    expect(await store.get('a', [2e6, 5])).toHaveLength(5)
+  })
+
+  test('[store-reads-are-bounded]: so are an error and a page without end', async () => {
+    await expectAllUnavailable((await scripted([endless(400)])).store, 'S3 API')
+    await expectUnavailable((await scripted([endless(200)])).store.list(''), 'S3 API')
+  })
+
+  /** A bucket for one object, in which one kind of request gets another answer. */
+  async function bucketWith(odd: string, answer: Answer) {
+    let key: string | undefined
+    const usual: Answer = (response, request) => {
+      const { method, url } = request
+      const kind = url!.includes('list-type') ? 'LIST' : method === 'PUT' && key ? 'PUT again' : method
+      if (kind === odd) answer(response, request)
+      else if (kind === 'PUT again') refusal(412, 'PreconditionFailed')(response, request)
+      else if (kind === 'LIST') response.end(page(key ? [key] : []))
+      else if (method === 'GET') (key ? ok('1') : refusal(404, 'NoSuchKey'))(response, request)
+      else {
+        key = method === 'PUT' ? /probes[^?]+/.exec(url!)![0] : undefined
+        response.end(method === 'PUT' ? '' : '<DeleteResult></DeleteResult>')
+      }
+    }
+    return (await scripted([usual])).store
+  }
+
+  test.each([
+    ['PUT', refusal(403, 'AccessDenied'), 'write', '(AccessDenied) to write objects'],
+    ['PUT', refusal(400, 'InvalidRequest'), 'write', 'refuses to write objects (400 InvalidRequest)'],
+    ['PUT again', ok(), 'conditions', 'ignores If-None-Match'],
+    ['GET', refusal(403, 'AccessDenied'), 'read', 'to read objects'],
+    ['LIST', refusal(403, 'AccessDenied'), 'list', 'to list objects'],
+    ['LIST', ok(page([])), 'list', 'does not show an object'],
+    ['POST', refusal(403, 'AccessDenied'), 'delete', 'to delete objects'],
+    ['POST', ok('<DeleteResult></DeleteResult>'), 'delete', 'still has an object'],
+  ])('the probe names what is lacking (%#: %s)', async (odd, answer, ability, why) => {
+    expect(await probe(await bucketWith(odd, answer), probeName(0), 0)).toEqual([
+      { ability, why: expect.stringContaining(why) },
+    ])
+  })
+
+  test('a bucket that is busy lacks nothing', async () => {
+    await expectUnavailable(lacksOf(await bucketWith('POST', refusal(503, 'SlowDown'))), 'busy')
   })
 
   test('an object that is not deleted is reported', async () => {

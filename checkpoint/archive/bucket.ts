@@ -4,12 +4,13 @@
 // The errors of the SDK have the request and the answer in them, with access key IDs and signatures. So none of them
 // leaves this file, not even as a cause: a message is made of the status, the code and our own words.
 
-import { randomUUID } from 'node:crypto'
+import { createHash, randomUUID } from 'node:crypto'
 import { Agent as HttpAgent } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
 import { addAbortSignal, type Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
+  DeleteObjectCommand,
   DeleteObjectsCommand,
   GetObjectCommand,
   HeadObjectCommand,
@@ -18,13 +19,18 @@ import {
   S3Client,
 } from '@aws-sdk/client-s3'
 import type { BucketPlace, Credentials } from './bucket-place.ts'
+import { inParallel } from './in-parallel.ts'
 import {
   type ByteRange,
   checkedName,
   isObjectName,
+  listOfPages,
   type ObjectStore,
+  type Pages,
   type StoredObject,
+  StoreRefusal,
   StoreUnavailable,
+  WHOLE,
 } from './object-store.ts'
 import { type Deadline, PATIENCE_MS, TimedRequests } from './requests.ts'
 
@@ -35,6 +41,8 @@ const CONFLICT_PAUSE_MS = 200
 const BATCH = 1000
 /** About what one key takes in such a request or its answer. */
 const BYTES_PER_KEY = 256
+/** Of an answer that is no object. A full page with the longest keys takes a third of it. */
+const MOST_ANSWER_BYTES = 4 * 1024 * 1024
 const DEFAULT_REGION = 'us-east-1'
 const TOO_SLOW = 'it does not answer, or far too slowly. Check the store, and the network to it'
 /** Without a logger, the SDK writes its warnings to the console. */
@@ -45,7 +53,8 @@ export class BucketObjects implements ObjectStore {
   readonly #place: BucketPlace
   readonly #client: S3Client
   readonly #requests: TimedRequests
-  #hasConditions = true
+  /** A store may take the header `If-None-Match` and ignore it, so conditions are `unproven` until one has failed. */
+  #conditions: 'unproven' | 'kept' | 'refused' = 'unproven'
 
   /** Makes no request. Without `credentials`, the SDK looks for some in its usual places. */
   constructor(place: BucketPlace, credentials?: Credentials, { patienceMs = PATIENCE_MS } = {}) {
@@ -60,12 +69,13 @@ export class BucketObjects implements ObjectStore {
       ...(credentials && { credentials: { ...credentials } }), // The SDK writes into that object.
       region: place.region ?? (env['AWS_REGION'] || (isCustom ? DEFAULT_REGION : regionOfMachine())),
       forcePathStyle: isCustom,
-      // Many stores refuse the newer checksums. The signature covers the content, and each part has a hash.
+      // Many stores refuse the newer checksums. See useContentMd5.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
       expectContinueHeader: false,
       maxAttempts: ATTEMPTS,
       logger: SILENT,
+      streamCollector: collectAnswer,
       requestHandler: {
         httpAgent: new HttpAgent(agent),
         httpsAgent: new HttpsAgent(agent),
@@ -75,29 +85,48 @@ export class BucketObjects implements ObjectStore {
         logger: SILENT,
       },
     })
+    this.#client.middlewareStack.add(
+      (next) => (args) => {
+        useContentMd5(args.request as OutgoingRequest)
+        return next(args)
+      },
+      { step: 'build', priority: 'low' },
+    )
   }
 
-  async put(name: string, bytes: Uint8Array): Promise<boolean> {
+  put(name: string, bytes: Uint8Array): Promise<boolean> {
+    return this.#put(name, bytes, true)
+  }
+
+  async probeConditions(name: string): Promise<boolean> {
+    await this.#put(name, Uint8Array.of(1), false)
+    return !(await this.#put(name, Uint8Array.of(2), false))
+  }
+
+  async #put(name: string, bytes: Uint8Array, mayLook: boolean): Promise<boolean> {
     const object = this.#object(name)
     // If an answer is lost, the SDK repeats the put, and finds the name taken. This tells by whom.
     const writer = randomUUID()
     const content = { ...object, Body: bytes, Metadata: { writer } }
-    return this.#run(async ({ signal: abortSignal, expect }) => {
+    return this.#run('write', async ({ signal: abortSignal, expect }) => {
       const look = () => this.#client.send(new HeadObjectCommand(object), { abortSignal })
       for (let attempt = 1; ; attempt++) {
-        const isConditional = this.#hasConditions
+        const isConditional = this.#conditions !== 'refused'
         try {
           // A store without conditions leaves a moment between the look and the put. Two writers in that moment both get
           // true, and the later replaces the object of the earlier. So such a store cannot fence a former writer.
-          if (!isConditional && (await look().catch(unlessAbsent))) return false
+          if (mayLook && this.#conditions !== 'kept' && (await look().catch(unlessUnseen))) return false
           expect(bytes.length)
           const command = new PutObjectCommand({ ...content, ...(isConditional && { IfNoneMatch: '*' }) })
           await this.#client.send(command, { abortSignal })
           return true
         } catch (error) {
           const { status, attempts } = factsOf(error)
-          if (status === 412) return attempt * attempts > 1 && (await look()).Metadata?.['writer'] === writer
-          if (status === 501 && isConditional) this.#hasConditions = false
+          if (status === 412) {
+            this.#conditions = 'kept'
+            return attempt * attempts > 1 && (await look()).Metadata?.['writer'] === writer
+          }
+          if (status === 501 && isConditional) this.#conditions = 'refused'
           // Another put of that name is under way, and may still fail.
           else if (status === 409 && attempt < ATTEMPTS)
             await sleep(attempt * CONFLICT_PAUSE_MS, undefined, { signal: abortSignal })
@@ -108,19 +137,22 @@ export class BucketObjects implements ObjectStore {
   }
 
   async get(name: string, range?: ByteRange): Promise<Uint8Array | undefined> {
+    const [offset, length] = range ?? WHOLE
     // HTTP has no empty ranges.
-    const wanted = range && { Range: `bytes=${range[0]}-${range[0] + Math.max(1, range[1]) - 1}` }
+    const wanted = range && { Range: `bytes=${offset}-${offset + Math.max(1, length) - 1}` }
     const request = { ...this.#object(name), ...wanted }
-    return this.#run(async (deadline) => {
+    return this.#run('read', async (deadline) => {
       for (let attempt = 1; ; attempt++) {
         try {
           const answer = await this.#client.send(new GetObjectCommand(request), {
             abortSignal: deadline.signal,
           })
-          const bytes = await download(answer.Body as Readable, deadline)
-          if (range === undefined) return bytes
-          const start = answer.ContentRange === undefined ? range[0] : 0 // A server may ignore a range.
-          return bytes.subarray(start, start + range[1])
+          const start = answer.ContentRange === undefined ? offset : 0 // A server may ignore a range.
+          return await download(
+            addAbortSignal(deadline.signal, answer.Body as Readable),
+            [start, length],
+            deadline,
+          )
         } catch (error) {
           const { status, code } = factsOf(error)
           if (code === 'NoSuchKey') return undefined // Not any 404: that may be the bucket, or a wrong endpoint.
@@ -131,9 +163,12 @@ export class BucketObjects implements ObjectStore {
     })
   }
 
-  async list(prefix: string): Promise<readonly StoredObject[]> {
+  list(prefix: string): Promise<readonly StoredObject[]> {
+    return listOfPages(this, prefix)
+  }
+
+  async *pages(prefix: string): Pages {
     const { bucket, path } = this.#place
-    const found: StoredObject[] = []
     let next: string | undefined
     do {
       const command = new ListObjectsV2Command({
@@ -141,7 +176,7 @@ export class BucketObjects implements ObjectStore {
         Prefix: path + prefix,
         ContinuationToken: next,
       })
-      const page = await this.#run(({ signal, expect }) => {
+      const page = await this.#run('list', ({ signal, expect }) => {
         expect(BATCH * BYTES_PER_KEY)
         return this.#client.send(command, { abortSignal: signal })
       })
@@ -150,27 +185,40 @@ export class BucketObjects implements ObjectStore {
         page.IsTruncated === undefined ||
         (page.IsTruncated && [undefined, next].includes(page.NextContinuationToken))
       )
-        throw new StoreUnavailable(NOT_S3)
-      for (const { Key = '', Size = 0 } of page.Contents ?? [])
-        if (isObjectName(Key.slice(path.length))) found.push({ name: Key.slice(path.length), bytes: Size })
+        throw new StoreRefusal(NOT_S3)
+      yield (page.Contents ?? []).flatMap(({ Key = '', Size = 0 }) => {
+        // A slice of the key would keep the text of the whole page in memory.
+        const name = Buffer.from(Key.slice(path.length)).toString()
+        // What is listed may be deleted next, so a server that ignores the prefix must not add a neighbour's keys.
+        return Key.startsWith(path + prefix) && isObjectName(name) ? { name, bytes: Size } : []
+      })
       next = page.IsTruncated ? page.NextContinuationToken : undefined
     } while (next !== undefined)
-    return found.sort((one, other) => (one.name < other.name ? -1 : 1)) // Not all stores list in order.
   }
 
   async remove(names: readonly string[]): Promise<void> {
-    const keys = names.map((name) => ({ Key: this.#object(name).Key }))
-    for (let from = 0; from < keys.length; from += BATCH) {
-      const batch = { Objects: keys.slice(from, from + BATCH), Quiet: true }
-      const command = new DeleteObjectsCommand({ Bucket: this.#place.bucket, Delete: batch })
-      const { Errors = [] } = await this.#run(({ signal, expect }) => {
-        expect(batch.Objects.length * BYTES_PER_KEY)
-        return this.#client.send(command, { abortSignal: signal })
+    const objects = names.map((name) => this.#object(name))
+    for (let from = 0; from < objects.length; from += BATCH) {
+      const batch = objects.slice(from, from + BATCH)
+      const command = new DeleteObjectsCommand({
+        Bucket: this.#place.bucket,
+        Delete: { Objects: batch.map(({ Key }) => ({ Key })), Quiet: true },
       })
-      const kept = Errors.filter(({ Code }) => Code !== 'NoSuchKey')
+      const answer = await this.#run('delete', ({ signal, expect }) => {
+        expect(batch.length * BYTES_PER_KEY)
+        return this.#client.send(command, { abortSignal: signal }).catch(unless(405, 501))
+      })
+      // Not all stores delete in batches. Half of the sockets stay free for uploads.
+      if (answer === undefined)
+        await inParallel(batch, SOCKETS / 2, (object) =>
+          this.#run('delete', ({ signal }) =>
+            this.#client.send(new DeleteObjectCommand(object), { abortSignal: signal }).catch(unless(404)),
+          ),
+        )
+      const kept = answer?.Errors?.filter(({ Code }) => Code !== 'NoSuchKey') ?? []
       if (kept.length > 0)
-        throw new StoreUnavailable(
-          `it has not deleted ${kept.length} of ${batch.Objects.length} objects (${wordIn(kept[0]!.Code)}). ` +
+        throw new StoreRefusal(
+          `it has not deleted ${kept.length} of ${batch.length} objects (${wordIn(kept[0]!.Code)}). ` +
             'Allow these credentials to delete objects, and check the locks of the bucket',
         )
     }
@@ -185,11 +233,13 @@ export class BucketObjects implements ObjectStore {
     return { Bucket: this.#place.bucket, Key: this.#place.path + checkedName(name) }
   }
 
-  #run<Result>(work: (deadline: Deadline) => Promise<Result>): Promise<Result> {
+  #run<Result>(action: Action, work: (deadline: Deadline) => Promise<Result>): Promise<Result> {
     return this.#requests.run((deadline) =>
       work(deadline).catch((error: unknown) => {
         const facts = factsOf(error)
-        const unavailable = new StoreUnavailable(explain(facts, this.#place))
+        const unavailable = new (isRefusal(facts) ? StoreRefusal : StoreUnavailable)(
+          explain(facts, action, this.#place),
+        )
         if (facts.status === undefined) this.#requests.failWaiting(unavailable)
         throw unavailable
       }),
@@ -211,12 +261,17 @@ class BrokenOff extends Error {
   readonly code = 'ECONNRESET'
 }
 
-async function download(body: Readable, { signal, received }: Deadline): Promise<Buffer> {
+/** Reads that range of the body, and drops the connection if the body goes on [store-reads-are-bounded]. */
+async function download(body: Readable, [start, length]: ByteRange, deadline?: Deadline): Promise<Buffer> {
   const chunks: Buffer[] = []
+  let position = 0
   try {
-    for await (const chunk of addAbortSignal(signal, body)) {
-      chunks.push(chunk)
-      received(chunk.length)
+    for await (const chunk of body as AsyncIterable<Buffer>) {
+      if (position + chunk.length > start)
+        chunks.push(chunk.subarray(Math.max(0, start - position), start + length - position))
+      position += chunk.length
+      deadline?.received(chunk.length)
+      if (position > start + length) break
     }
   } catch {
     throw new BrokenOff()
@@ -224,9 +279,41 @@ async function download(body: Readable, { signal, received }: Deadline): Promise
   return Buffer.concat(chunks)
 }
 
-function unlessAbsent(error: unknown): undefined {
-  if (factsOf(error).status !== 404) throw error
+/** The SDK would collect a listing or an error of any length. */
+async function collectAnswer(body: Readable): Promise<Uint8Array> {
+  const bytes = await download(body, [0, MOST_ANSWER_BYTES])
+  if (bytes.length < MOST_ANSWER_BYTES) return bytes
+  throw Object.assign(new Error(), { code: TOO_LONG })
 }
+
+interface OutgoingRequest {
+  readonly headers: Record<string, string>
+  readonly body?: string | Uint8Array
+}
+
+/**
+ * A bucket with Object Lock takes no put without a checksum, and no store takes a batch of deletions without one. The SDK
+ * would send CRC32, which older stores do not know. All know Content-MD5, and some refuse a request that has both.
+ */
+function useContentMd5({ headers, body }: OutgoingRequest): void {
+  if (body === undefined) return
+  for (const name of Object.keys(headers)) if (/^x-amz-(sdk-)?checksum-/.test(name)) delete headers[name]
+  headers['content-md5'] = createHash('md5').update(body).digest('base64')
+}
+
+/** For `catch`: these statuses give undefined. */
+const unless =
+  (...statuses: readonly number[]) =>
+  (error: unknown): undefined => {
+    if (!statuses.includes(factsOf(error).status ?? 0)) throw error
+  }
+/**
+ * The answer to HEAD has no reason, so the put that follows shows what is wrong, if anything. To credentials that may not list,
+ * S3 answers 403 for a missing object.
+ */
+const unlessUnseen = unless(400, 403, 404)
+
+type Action = 'read' | 'write' | 'list' | 'delete'
 
 /** All that may be told of an error. */
 interface Facts {
@@ -260,11 +347,20 @@ function factsOf(error: unknown): Facts {
 const wordIn = (text: unknown): string =>
   typeof text === 'string' && /^[\w-]{1,48}$/.test(text) ? text : 'unknown'
 
+const TOO_LONG = 'AnswerTooLong'
 const NOT_S3 = 'it does not answer as S3 does. Check the endpoint, which must be that of the S3 API'
 const WRONG_REGION =
   /^(PermanentRedirect|AuthorizationHeaderMalformed|IllegalLocationConstraintException|InvalidRegion(Name)?)$/
 
-function explain({ status, code, region }: Facts, { bucket }: BucketPlace): string {
+const isBusy = (status: number): boolean =>
+  (status >= 500 && status !== 501) || [408, 409, 429].includes(status)
+const isRefusal = ({ status, code }: Facts): boolean =>
+  status === undefined
+    ? code === 'CredentialsProviderError'
+    : status >= 300 && !isBusy(status) && code !== 'RequestTimeout'
+
+function explain({ status, code, region }: Facts, action: Action, { bucket }: BucketPlace): string {
+  if (code === TOO_LONG) return NOT_S3
   if (code === 'CredentialsProviderError')
     return 'there are no credentials for it. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the archive its credentials'
   if (code === 'TimeoutError') return TOO_SLOW
@@ -279,10 +375,10 @@ function explain({ status, code, region }: Facts, { bucket }: BucketPlace): stri
   if (code === 'RequestTimeTooSkewed') return 'it refuses the time of this machine. Set the clock'
   if (status === 401 || status === 403 || /Token/.test(code))
     return (
-      `it refuses the credentials (${code}). ` +
+      `it refuses the credentials (${code}) to ${action} objects. ` +
       `Check the access key and its secret, and that they may list, read, write and delete objects in ${bucket}`
     )
-  if (status >= 500 || status === 429 || status === 409)
-    return `it is busy or failing (${status} ${code}). If that lasts, check the store`
-  return status === 400 ? `it refuses the request (400 ${code}). Check the endpoint and the region` : NOT_S3
+  if (isBusy(status)) return `it is busy or failing (${status} ${code}). If that lasts, check the store`
+  if (![400, 405, 501].includes(status)) return NOT_S3
+  return `it refuses to ${action} objects (${status} ${code}). Check the endpoint, the region, and the settings of the bucket`
 }

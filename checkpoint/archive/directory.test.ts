@@ -1,10 +1,11 @@
+import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { mkdir, readdir, stat, utimes, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, stat, symlink, truncate, utimes, writeFile } from 'node:fs/promises'
 import { join, sep } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { temporaryDirectory } from '../store/test-support/temporary-directory.ts'
 import { DirectoryObjects } from './directory.ts'
-import { StoreUnavailable } from './object-store.ts'
+import { MOST_READ_BYTES, StoreUnavailable } from './object-store.ts'
 import { conformsToObjectStore, namesIn, textOf } from './test-support/conformance.ts'
 
 const BYTES = Buffer.from('bytes')
@@ -47,6 +48,36 @@ test('foreign files stay; leftovers of writers go when they are old; neither is 
   expect(await namesIn(store)).toEqual([])
   await store.put('a', BYTES)
   expect((await readdir(path)).sort()).toEqual(['.DS_Store', '.unfinished-new', 'a', 'lost+found'])
+})
+
+test('[only-plain-files]: nothing is read, listed, written or removed through a link, and a FIFO blocks nothing', async () => {
+  const [path, outside] = [await temporaryDirectory(), await temporaryDirectory()]
+  await mkdir(join(outside, 'empty'))
+  await writeFile(join(outside, 'secret'), 'x')
+  await symlink(outside, join(path, 'folder'))
+  await symlink(join(outside, 'secret'), join(path, 'file'))
+  await symlink('/dev/zero', join(path, 'device'))
+  await symlink(path, join(path, 'circle'))
+  execFileSync('mkfifo', [join(path, 'fifo')])
+  const store = new DirectoryObjects(path)
+  const names = ['folder/secret', 'folder/empty/new', 'file', 'device', 'fifo', 'fifo/a']
+  for (const name of names) {
+    expect(await store.get(name)).toBeUndefined()
+    await expect(store.put(name, BYTES)).rejects.toThrow('is in the way')
+  }
+  expect([await namesIn(store), await namesIn(store, 'folder/')]).toEqual([[], []])
+  await store.remove(names)
+  expect((await readdir(outside, { recursive: true })).sort()).toEqual(['empty', 'secret'])
+  expect(await readdir(path)).toHaveLength(5)
+})
+
+test('the directory itself may be a link, and a huge file is not read whole', async () => {
+  const [real, link] = [await temporaryDirectory(), join(await temporaryDirectory(), 'link')]
+  await symlink(real, link)
+  const store = new DirectoryObjects(link)
+  await store.put('a', BYTES)
+  await truncate(join(real, 'a'), 2 ** 34)
+  expect((await store.get('a'))?.length).toBe(MOST_READ_BYTES)
 })
 
 test('without links, the claim of a killed writer is taken over', async () => {

@@ -2,20 +2,27 @@
 //
 // An object is written and synced under a name that nobody lists, and then linked to its real name. A link fails if the
 // name is taken, whereas a rename would replace the other object. File systems without links take a longer way.
+//
+// - [only-plain-files] Others may write to the directory. Below its top, only plain files in plain directories are objects. A
+//   symbolic link would lead reads and removals to any file of this user, and a FIFO would block a thread for ever.
 
 import { createHash, randomUUID } from 'node:crypto'
-import { link, mkdir, readdir, rename, rm, rmdir, stat, unlink } from 'node:fs/promises'
+import { constants } from 'node:fs'
+import { link, lstat, mkdir, opendir, readdir, rename, rm, rmdir, stat, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { codeOf, reasonOf } from '../store/errors.ts'
 import { openFile, syncDirectory, writeAll } from '../store/files.ts'
 import {
-  type ByteRange,
   checkedName,
   isObjectName,
+  listOfPages,
   type ObjectStore,
+  type Pages,
   type StoredObject,
+  StoreRefusal,
   StoreUnavailable,
+  WHOLE,
 } from './object-store.ts'
 import { type Deadline, PATIENCE_MS, TimedRequests } from './requests.ts'
 
@@ -27,6 +34,9 @@ const ABANDONED_MS = 10 * 60_000
 const CLAIM_MS = 500
 /** Half of the threads that Node.js has for files, so that the sync of a call finds a free one. */
 const LANES = 2
+const PAGE_ENTRIES = 1000
+/** In case the file is exchanged after the look at it. Windows has neither flag. */
+const READ_PLAIN = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
 const NO_LINKS = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK', 'EISDIR']
 const NOT_EMPTY = ['ENOTEMPTY', 'EEXIST']
 
@@ -63,6 +73,8 @@ export class DirectoryObjects implements ObjectStore {
       expect(bytes.length)
       await this.#createTop()
       await this.#sweep()
+      if ((await this.#kindOf(name)) === 'foreign')
+        throw new StoreRefusal(`a link or a foreign file is in the way of ${path}. Remove it`)
       const draft = this.#unfinished(randomUUID())
       try {
         await writeSynced(draft, bytes)
@@ -76,16 +88,16 @@ export class DirectoryObjects implements ObjectStore {
     })
   }
 
-  async get(name: string, range?: ByteRange): Promise<Uint8Array | undefined> {
+  async get(name: string, [offset, length] = WHOLE): Promise<Uint8Array | undefined> {
     const path = this.#pathOf(name)
     return this.#run(async ({ expect }) => {
-      const file = await unless(['ENOENT', 'EISDIR'], openFile(path, 'r'))
+      if ((await this.#kindOf(name)) !== 'file') return undefined
+      const file = await unless(['ENOENT'], openFile(path, READ_PLAIN))
       if (file === undefined) return undefined
       this.#wasThere = true
       try {
         const found = await file.stat()
         if (!found.isFile()) return undefined
-        const [offset, length] = range ?? [0, found.size]
         const bytes = Buffer.allocUnsafeSlow(Math.max(0, Math.min(length, found.size - offset)))
         expect(bytes.length)
         let done = 0
@@ -98,24 +110,48 @@ export class DirectoryObjects implements ObjectStore {
     })
   }
 
-  async list(prefix: string): Promise<readonly StoredObject[]> {
-    const found: StoredObject[] = []
-    const paths = [prefix]
-    for (const path of paths) {
-      const directory = path === '' ? this.address : this.#pathOf(path.slice(0, -1))
-      for (const entry of (await this.#run(() => unless(['ENOENT'], readdir(directory)))) ?? []) {
-        if (!isObjectName(entry)) continue
-        const file = await this.#run(() => unless(['ENOENT'], stat(join(directory, entry))))
-        if (file?.isDirectory()) paths.push(`${path}${entry}/`)
-        else if (file?.isFile()) found.push({ name: path + entry, bytes: file.size })
-      }
+  list(prefix: string): Promise<readonly StoredObject[]> {
+    return listOfPages(this, prefix)
+  }
+
+  async *pages(prefix: string): Pages {
+    if (prefix !== '' && (await this.#run(() => this.#kindOf(prefix.slice(0, -1)))) !== 'directory') return
+    let page: StoredObject[] = []
+    let entries = 0
+    for await (const found of this.#walk(prefix)) {
+      if (found) page.push(found)
+      if (++entries % PAGE_ENTRIES > 0) continue
+      yield page
+      page = []
     }
-    return found.sort((one, other) => (one.name < other.name ? -1 : 1))
+    yield page
+  }
+
+  /** Yields undefined for each entry that is no object, so that those count towards the bound of a listing. */
+  async *#walk(path: string): AsyncGenerator<StoredObject | undefined> {
+    const directory = await this.#run(() => unless(['ENOENT'], opendir(join(this.address, path))))
+    if (directory === undefined) return
+    try {
+      for (;;) {
+        const entry = await this.#run(() => directory.read())
+        if (entry === null) return
+        const name = path + entry.name
+        const found = isObjectName(name) ? await this.#run(() => this.#lstat(name)) : undefined
+        yield found?.isFile() ? { name, bytes: found.size } : undefined
+        if (found?.isDirectory()) yield* this.#walk(`${name}/`)
+      }
+    } finally {
+      directory.close().catch(() => {}) // Not awaited: on a disk that hangs, it waits behind the read.
+    }
   }
 
   async remove(names: readonly string[]): Promise<void> {
-    const paths = names.map((name) => this.#pathOf(name))
-    for (const path of paths) await this.#run(() => unless(['ENOENT'], unlink(path)))
+    const paths: string[] = []
+    for (const name of names.map(checkedName)) {
+      const kind = await this.#run(() => this.#kindOf(name))
+      if (kind === 'file') await this.#run(() => unless(['ENOENT'], unlink(this.#pathOf(name))))
+      if (kind !== 'foreign') paths.push(this.#pathOf(name))
+    }
     for (const directory of new Set(paths.map((path) => dirname(path))))
       await this.#run(() => this.#prune(directory))
     await this.#run(() => this.#sweep())
@@ -152,7 +188,7 @@ export class DirectoryObjects implements ObjectStore {
         await link(draft, path)
         return true
       } catch (error) {
-        if (codeOf(error) === 'EEXIST' && (await stat(path)).isFile()) return false
+        if (codeOf(error) === 'EEXIST' && (await lstat(path)).isFile()) return false
         if (this.#hasLinks && NO_LINKS.includes(codeOf(error))) this.#hasLinks = false
         // A removal has pruned the new directory while it was empty.
         else if (codeOf(error) !== 'ENOENT' || !(await exists(draft))) throw error
@@ -210,11 +246,26 @@ export class DirectoryObjects implements ObjectStore {
   }
 
   async #removeUnfinished(before: number): Promise<void> {
-    for (const name of (await unless(['ENOENT'], readdir(this.address))) ?? []) {
+    for await (const { name } of (await unless(['ENOENT'], opendir(this.address))) ?? []) {
       const path = join(this.address, name)
-      const found = name.startsWith(UNFINISHED) ? await unless(['ENOENT'], stat(path)) : undefined
+      const found = name.startsWith(UNFINISHED) ? await this.#lstat(name) : undefined
       if (found && found.mtimeMs < before) await rm(path, { recursive: true, force: true })
     }
+  }
+
+  /** `foreign`: the name itself, or a path above it, is something that no store makes [only-plain-files]. */
+  async #kindOf(name: string): Promise<'file' | 'directory' | 'missing' | 'foreign'> {
+    const parts = checkedName(name).split('/')
+    for (let depth = 1; depth <= parts.length; depth++) {
+      const found = await this.#lstat(parts.slice(0, depth).join('/'))
+      if (found === undefined) return 'missing'
+      if (!found.isDirectory()) return found.isFile() && depth === parts.length ? 'file' : 'foreign'
+    }
+    return 'directory'
+  }
+
+  #lstat(name: string) {
+    return unless(['ENOENT'], lstat(join(this.address, name)))
   }
 
   #pathOf(name: string): string {

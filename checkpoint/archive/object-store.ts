@@ -2,9 +2,24 @@
 //
 // Names are paths, such as `1/logs/3fa9/0-c2d1`: parts of lower-case letters, digits and `-`, with `/` between them.
 // The name of one object is never the path of another, because a directory could not hold both.
+//
+// - [store-reads-are-bounded] Others can write to a store, and a server can send anything. So no download and no listing goes
+//   on for ever, or takes more memory than the limits below.
+
+/** The most that is fetched in one piece: four times the largest block, and the catalog of two million frames. */
+export const MOST_READ_BYTES = 64 * 1024 * 1024
+/** The most objects of a listing that is kept in memory. */
+const MOST_LISTED = 100_000
+/** The most objects of a listing that is read page by page: a month of uploads from eight busy hosts. */
+const MOST_PAGED = 10_000_000
+/** A shorter page counts as this many objects, so that a listing of empty pages ends too. */
+const LEAST_PER_PAGE = 100
+/** That of S3. */
+const MOST_NAME_LENGTH = 1024
 
 /** Whatever else is in a bucket or a directory is not ours, and is ignored. */
-export const isObjectName = (name: string): boolean => /^[a-z0-9-]+(\/[a-z0-9-]+)*$/.test(name)
+export const isObjectName = (name: string): boolean =>
+  name.length <= MOST_NAME_LENGTH && /^[a-z0-9-]+(\/[a-z0-9-]+)*$/.test(name)
 
 /** A name may come from a forged object, and must not lead out of the archive. */
 export function checkedName(name: string): string {
@@ -15,10 +30,14 @@ export function checkedName(name: string): string {
 /** `length` bytes from `offset` on. */
 export type ByteRange = readonly [offset: number, length: number]
 
+export const WHOLE: ByteRange = [0, MOST_READ_BYTES]
+
 export interface StoredObject {
   readonly name: string
   readonly bytes: number
 }
+
+export type Pages = AsyncIterable<readonly StoredObject[]>
 
 /** Each method rejects with {@link StoreUnavailable} if it cannot tell what is there, and does so within a bounded time. */
 export interface ObjectStore {
@@ -31,12 +50,22 @@ export interface ObjectStore {
    * concurrent calls for one name, at most one gets true.
    */
   put(name: string, bytes: Uint8Array): Promise<boolean>
-  /** Undefined if there is no such object. The result is shorter than the range if the object ends before it. */
+  /**
+   * Undefined if there is no such object. The result is shorter than the range if the object ends before it. The default
+   * range is {@link WHOLE}.
+   */
   get(name: string, range?: ByteRange): Promise<Uint8Array | undefined>
   /** All objects below that path, at any depth, in the order of their names. `prefix` is empty or ends with `/`. */
   list(prefix: string): Promise<readonly StoredObject[]>
+  /** The same objects in any order, some at a time, and perhaps without end. Use it through {@link pagesIn}. */
+  pages?(prefix: string): Pages
   /** Names without an object are ignored. */
   remove(names: readonly string[]): Promise<void>
+  /**
+   * Of a store that may ignore conditions: writes an object under that name, which is only for this, and then tries to write it
+   * again. Resolves with whether the store has refused that. If not, two concurrent calls of `put` can both get true.
+   */
+  probeConditions?(name: string): Promise<boolean>
   /** Ends running requests, and frees connections. */
   close(): Promise<void>
 }
@@ -44,6 +73,30 @@ export interface ObjectStore {
 /** The store cannot be reached, or refuses. The message says why, and has no credentials. */
 export class StoreUnavailable extends Error {
   override name = 'StoreUnavailable'
+}
+
+/** The store is there, and would refuse the request again. A person has to change a setting. */
+export class StoreRefusal extends StoreUnavailable {}
+
+/** For paths that can have more objects than `list` returns [store-reads-are-bounded]. */
+export async function* pagesIn(objects: ObjectStore, prefix: string, most = MOST_PAGED): Pages {
+  let listed = 0
+  for await (const page of objects.pages?.(prefix) ?? [await objects.list(prefix)]) {
+    listed += Math.max(page.length, LEAST_PER_PAGE)
+    if (listed > most)
+      throw new StoreRefusal(
+        `its listing of "${prefix}" does not end within ${most} objects. Remove what others have put there, or check the store`,
+      )
+    yield page
+  }
+}
+
+/** The `list` of a store that has `pages`. */
+export async function listOfPages(objects: ObjectStore, prefix: string): Promise<readonly StoredObject[]> {
+  const found = new Map<string, StoredObject>()
+  for await (const page of pagesIn(objects, prefix, MOST_LISTED))
+    for (const each of page) found.set(each.name, each)
+  return [...found.values()].sort((one, other) => (one.name < other.name ? -1 : 1))
 }
 
 /** For simulated meshes. */
@@ -59,10 +112,10 @@ export class MemoryObjects implements ObjectStore {
     return true
   }
 
-  async get(name: string, range?: ByteRange): Promise<Uint8Array | undefined> {
+  async get(name: string, [offset, length] = WHOLE): Promise<Uint8Array | undefined> {
     return this.#objects()
       .get(checkedName(name))
-      ?.slice(range?.[0], range && range[0] + range[1])
+      ?.slice(offset, offset + length)
   }
 
   async list(prefix: string): Promise<readonly StoredObject[]> {

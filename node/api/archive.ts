@@ -78,8 +78,6 @@ export interface ArchiveVerified {
   readonly timelines: readonly VerifiedTimeline[]
   /** Empty if all that it claims can be restored. */
   readonly problems: readonly ArchiveProblem[]
-  /** Set if the store has let one object be written twice, so that archivers can overwrite each other. Only a running mesh tries that. */
-  readonly ignoresConditions?: true
 }
 
 /** How far a restore or a verification has come. Bytes are counted as they are stored, and the total is an estimate. */

@@ -32,6 +32,7 @@ import { offerMetrics } from '../ops/metrics/offer.ts'
 import { type MeasuredNode, peerState } from '../ops/metrics/peer-state.ts'
 import { ActorView } from '../ops/observe/actor-view.ts'
 import { ArchiveWarnings } from '../ops/observe/archive-warnings.ts'
+import { BucketWarnings } from '../ops/observe/bucket-warnings.ts'
 import { consumerWarnings } from '../ops/observe/consumer-warnings.ts'
 import { diskUse, inTime, keptLogs } from '../ops/observe/disk-use.ts'
 import { HeadChanges } from '../ops/observe/head-changes.ts'
@@ -244,6 +245,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
     undo.push(() => table.close())
     const rows = new RocksTable(resolve(dataDir, 'rows'), memory.writeBufferBytes)
     undo.push(() => rows.close())
+    const objects = archive && (await openObjects(archive))
     const runtime: Runtime = new Runtime({
       rows,
       table,
@@ -259,7 +261,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
       jobs: options.jobs,
       consumers: options.consumers,
       archive: archive && {
-        objects: await openObjects(archive),
+        objects: objects!,
         key: archive.cipher,
         retentionMs: archive.retentionMs,
       },
@@ -307,6 +309,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
     const startedAt = performance.now()
     const headChanges = new HeadChanges(driver)
     const archiveWarnings = new ArchiveWarnings(driver, runtime.archiver)
+    const bucketWarnings = objects?.probeConditions && new BucketWarnings(objects, archive!.cipher, name)
     const warnings = new Warnings({
       background: driver.background,
       runtime,
@@ -316,6 +319,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
         ...classWarnings(runtime.queries, name),
         ...headChanges.warnings(performance.now()),
         ...archiveWarnings.look(performance.now()),
+        ...(bucketWarnings?.look(performance.now()) ?? []),
         ...consumerWarnings(runtime.consumers.standings),
       ],
       roomBytes: () => reserve.space.freeBytes - reserve.space.reserveBytes,

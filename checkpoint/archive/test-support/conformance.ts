@@ -11,6 +11,7 @@ export const namesIn = async (store: ObjectStore, prefix = '') =>
 /** `newPlace` makes an empty place, and returns a function that opens one more client of it. */
 export function conformsToObjectStore(
   newPlace: () => Promise<() => Promise<ObjectStore> | ObjectStore>,
+  { hasConditions = true } = {},
 ): void {
   async function clients(count: number): Promise<ObjectStore[]> {
     const open = await newPlace()
@@ -69,7 +70,7 @@ export function conformsToObjectStore(
     expect(await store.list('c/')).toEqual([])
   })
 
-  test('of concurrent writers exactly one wins, and its bytes stay', async () => {
+  test.runIf(hasConditions)('of concurrent writers exactly one wins, and its bytes stay', async () => {
     const stores = await clients(4)
     for (let round = 0; round < 10; round++) {
       const won = await Promise.all(stores.map((store, n) => store.put(`r/${round}`, Buffer.from(`${n}`))))

@@ -167,8 +167,8 @@ export async function listen(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port
 }
 
-/** SeaweedFS cannot choose its own. */
-async function freePorts(count: number): Promise<number[]> {
+/** For servers that cannot choose their own. */
+export async function freePorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer())
   const ports = await Promise.all(servers.map(listen))
   await Promise.all(servers.map((server) => once(server.close(), 'close')))

@@ -199,24 +199,7 @@ export class Archiver {
       manifest,
     }).catch((error: unknown) => Promise.reject(userErrorOf(objects.address, 'verified', error)))
     if (verified.problems.length > 0) await this.#askForRound({ repair: spoiled }, FLUSH_MS).catch(() => {})
-    // [own-timeline-only]
-    const own = verified.timelines.findLast(({ meshId }) => meshId === this.#parts.mesh.registry?.meshId)
-    const ignoresConditions =
-      own !== undefined && own.timeline === timeline && (await this.#overwrites(own.timeline))
-    return { ...verified, ...(ignoresConditions && { ignoresConditions }) }
-  }
-
-  /** Puts one name twice. It is among the logs, so that a leftover goes with its timeline. */
-  async #overwrites(timeline: number): Promise<boolean> {
-    const { objects } = this.#archive!
-    const name = `${timeline}/logs/probe-${this.#parts.mesh.stamps.pass()}`
-    const put = () => objects.put(name, Uint8Array.of(0))
-    // A store that takes no writes is reported by the archiver, and must not spoil the result of the reading.
-    const overwrites = await put()
-      .then(put)
-      .catch(() => false)
-    await objects.remove([name]).catch(() => {})
-    return overwrites
+    return verified
   }
 
   /** Lets this mesh begin a timeline after the newest one at its address. */
