@@ -8,6 +8,7 @@ import {
   gapText,
   iso,
   type KeyOptions,
+  lacksLine,
   readerKeyOf,
   size,
   sourceOf,
@@ -110,12 +111,21 @@ function verifiedText({ address, timelines, problems }: ArchiveVerified, isRunni
   ].join('')
 }
 
-function timelineText({ timeline, meshId, oldest, newest, gaps, objects, bytes }: VerifiedTimeline): string {
+function timelineText({
+  timeline,
+  meshId,
+  oldest,
+  newest,
+  gaps,
+  objects,
+  bytes,
+  lacks,
+}: VerifiedTimeline): string {
   const title = timeline === 0 ? 'backup' : `timeline ${timeline}`
   const moments =
     oldest === undefined || newest === undefined ? 'none' : `from ${iso(oldest)} to ${iso(newest)}`
   return `${title} of mesh ${meshId.slice(0, 8)}: ${count(objects, 'object')}, ${size(bytes)}\n${facts(
     [['moments', moments], ...gaps.map((gap) => ['gap', gapText(gap)] as const)],
     '  ',
-  )}`
+  )}${lacksLine(lacks)}`
 }

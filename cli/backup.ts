@@ -2,15 +2,16 @@
 
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { keyOf } from './helpers/archive-text.ts'
+import { keyOf, lacksLine } from './helpers/archive-text.ts'
 import { argument, type CommandSpec } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
+import { EXIT } from './helpers/exit-codes.ts'
 
 export const backupCommand: CommandSpec = {
   usage: 'backup <file>',
   summary: 'Write a backup of the whole mesh, while it runs.',
   details:
-    'Any peer can do it. The file has every actor with its alarms and sends, and the key-value store. It is encrypted with the key of the peer\'s archive, or with --key-file. The secret of the mesh and the identities of its peers are not in it. "mesh restore" makes a new mesh from it, and "mesh actors restore --source" gives some actors their states back.',
+    'Any peer can do it. The file has every actor with its alarms and sends, and the key-value store. It is encrypted with the key of the peer\'s archive, or with --key-file. The secret of the mesh and the identities of its peers are not in it. "mesh restore" makes a new mesh from it, and "mesh actors restore --source" gives some actors their states back. It exits with 1 if it has written a file that lacks the journals of a lost peer.',
   destroys: true,
   options: (command) => {
     command.option(
@@ -24,8 +25,12 @@ export const backupCommand: CommandSpec = {
     const key = keyOf(run)
     if (existsSync(file)) await confirm(run, `overwrites ${file}`)
     const backup = await run.services.control(dataDir).send('POST /v1/backup', { file, ...key })
-    const { actors, bytes, at } = backup
-    run.print(backup, () => `${file}: ${actors} actors as of ${new Date(at).toISOString()}, ${bytes} bytes\n`)
-    return undefined
+    const { actors, bytes, at, lacks } = backup
+    run.print(
+      backup,
+      () =>
+        `${file}: ${actors} actors as of ${new Date(at).toISOString()}, ${bytes} bytes\n${lacksLine(lacks)}`,
+    )
+    return lacks ? EXIT.failed : EXIT.ok
   },
 }

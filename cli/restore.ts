@@ -5,7 +5,15 @@ import { checkAddress } from '../checkpoint/archive/address.ts'
 import type { RestoreOutcome } from '../node/api/node.ts'
 import { restoreMesh } from '../node/on-demand.ts'
 import { quote } from '../node/peer/shell-quote.ts'
-import { gapText, iso, type KeyOptions, readerKeyOf, sourceOf, withProgress } from './helpers/archive-text.ts'
+import {
+  gapText,
+  iso,
+  type KeyOptions,
+  lacksLine,
+  readerKeyOf,
+  sourceOf,
+  withProgress,
+} from './helpers/archive-text.ts'
 import { argument, type CommandSpec, type Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -82,6 +90,7 @@ function restoredText(restored: RestoreOutcome, address: string, options: Option
   return [
     `${dataDir} is a new mesh with ${count(restored.actors, 'actor')}, as of ${iso(restored.at)}.\n`,
     earlierText(restored, options.at),
+    lacksLine(restored.lacks),
     `Start its first peer with\n  ${start} --actors <module>${takeOver ? ` --archive ${quote(address)}${key}` : ''}\n`,
     'and invite the others with "mesh members invite", or give them the mesh.secret of that directory.\n',
     'It is paused: no alarm, job, workflow or consumer runs until "mesh resume".\n',

@@ -161,6 +161,7 @@ export const GRANTS = {
     flush: HOSTS,
     keepJournals: HOSTS,
     watermark: HOSTS,
+    copyLength: HOSTS,
     archived: HOSTS,
     archiveNow: HOSTS,
 

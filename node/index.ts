@@ -53,6 +53,7 @@ export type {
   ArchiveReach,
   ArchiveStatus,
   ArchiveVerified,
+  Lack,
   Progress,
   VerifiedTimeline,
 } from './api/archive.ts'

@@ -103,6 +103,7 @@ export abstract class AppRun {
   /** Takes a backup. The function that it resolves with destroys all peers and disks, and founds and resumes a new mesh. */
   protected async backUp(): Promise<(() => Promise<void>) & Pick<Moment, 'stamp'>> {
     const { journals, ...moment } = await this.ask((runtime) => takeBackup(this.mesh, runtime))
+    if (moment.lacks.length > 0) return this.backUp()
     const restore = () =>
       this.#restore(moment, async function* ({ key }) {
         yield journals.get(key)!
@@ -113,7 +114,9 @@ export abstract class AppRun {
   /** The same from the archive. `at` is a time of the virtual clock. Resolves with the one that it got. */
   protected async restoreArchive(at: number): Promise<number> {
     const reader = await ArchiveReader.open(this.archive!, undefined)
-    const moment = await reader.moment(Math.max(EPOCH + at, reachOf(reader.catalog).oldest!))
+    let moment = await reader.moment(Math.max(EPOCH + at, reachOf(reader.catalog).oldest!))
+    // Only a moment that names no lack has to be whole [moment-names-lacks].
+    while (moment.lacks.length > 0) moment = await reader.moment(moment.lacks[0]!.wholeAt!)
     await this.#restore(moment, (journal) => reader.log(journal.key).scan(0, lengthOf(journal)))
     return moment.at - EPOCH
   }

@@ -18,6 +18,7 @@ import { leave } from '../node/peer/leave.ts'
 import { EPOCH } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
+import { takeBackup } from './backup.ts'
 import { Ledger, type LedgerState } from './ledger.ts'
 
 const DAY_MS = 86_400_000
@@ -588,6 +589,7 @@ test('[span-needs-all-logs]: the time before an accepted loss is a gap, because 
   await mesh.caughtUp()
   objects.isAway = true
   const [[, time]] = (await write(mesh, 'lost', 1)) as [[string, number]]
+  await at.mesh.await(at.runtimes.get(zero)!.kv.put('waits for its upload', 1))
   const boot = at.boot(two)
   at.mesh.wipe(two)
   await at.mesh.clock.run(20_000)
@@ -603,4 +605,136 @@ test('[span-needs-all-logs]: the time before an accepted loss is a gap, because 
     tokens: [['kept']],
   })
   expect(status().problem).toBeUndefined()
+})
+
+/** Its actors have names that begin with `wide`. */
+const cacheWith = (replicas: number) =>
+  class Cache extends Ledger {
+    static readonly actorName = 'WideLedger'
+    static override readonly options = { ...Ledger.options, replicas }
+  }
+
+/** Ledger `a` is at the first peer. The last one has ledger `b`, and the only copy of `wide`. */
+async function meshWithCache(options: ActorMeshOptions = {}) {
+  const mesh = await archivedMesh(3, { ...options, types: [Ledger, cacheWith(1)] })
+  const [zero, , two] = mesh.at.ids as [PeerId, PeerId, PeerId]
+  await mesh.at.place('a', zero, 'a')
+  await mesh.at.place('b', two, 'b')
+  await mesh.at.place('wide', two, 'cached')
+  await mesh.caughtUp()
+  const newest = async (time?: number) => restored(mesh.at, await mesh.open(), time, 'a', 'b', 'wide')
+  return { ...mesh, zero, two, newest }
+}
+
+test.each(['kill', 'freeze'] as const)(
+  '[moment-names-lacks] [replicas-stand-in]: moments pass the only copy of a journal, and are whole once it is back (%s)',
+  async (fault) => {
+    const { at, objects, zero, two, now, caughtUp, status, newest } = await meshWithCache()
+    const { texts } = watchWarnings(at)
+    const resume = hangPuts(objects)
+    await at.call(zero, 'a', 'add', 'held')
+    await at.mesh.clock.run(2500)
+    await at.call(zero, 'b', 'add', 'last')
+    await at.call(zero, 'wide', 'post', 'tail', 'Ledger', 'a')
+    await at.mesh.clock.run(100)
+    at.mesh[fault](two)
+    resume()
+    await at.mesh.clock.run(15_000)
+    await at.call(zero, 'a', 'add', 'after')
+    await at.mesh.await(at.runtimes.get(zero)!.archiver.flush())
+    const time = now()
+    const lacking = await newest()
+    const a = ['a', 'held', 'tail.sent', 'after']
+    expect(lacking).toMatchObject({ lacks: [{ type: 'WideLedger' }], tokens: [a, ['b', 'last'], ['cached']] })
+    expect(status()).toMatchObject({ lacks: lacking.lacks, problem: undefined })
+    expect(texts(zero)).toMatch(/^the archive goes on, but lacks changes of WideLedger \(whole at [^\n]+$/)
+    expect(await verifyObjects(objects, undefined)).toMatchObject({
+      problems: [],
+      timelines: [{ lacks: lacking.lacks }],
+    })
+    expect(await newest(lacking.lacks[0]!.wholeAt)).toMatchObject({
+      lacks: [],
+      tokens: [['a', 'held'], ['b'], ['cached']],
+    })
+
+    if (fault === 'kill') await at.mesh.start(two)
+    else at.mesh.thaw(two)
+    await at.tokens(zero, 'wide')
+    await caughtUp()
+    expect(status()).not.toHaveProperty('lacks')
+    expect(await newest(time)).toMatchObject({ lacks: [], tokens: [a, ['b', 'last'], ['cached', 'tail']] })
+  },
+)
+
+test('[moment-names-lacks]: after the loss is accepted, earlier moments still name it, and the last whole one brings the actors back', async () => {
+  const { at, zero, two, now, caughtUp, newest } = await meshWithCache()
+  const { backups } = at.runtimes.get(zero)!
+  const boot = at.boot(two)
+  at.mesh.wipe(two)
+  await at.mesh.clock.run(20_000)
+  await at.call(zero, 'a', 'add', 'after')
+  const time = now() + 1
+  await caughtUp(time)
+  await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'acceptLoss', boot, refusal: null }))
+  await at.recovered(boot)
+  await caughtUp()
+  expect((await newest()).lacks).toEqual([])
+  const { lacks, tokens } = await newest(time)
+  expect([lacks.length, tokens]).toEqual([1, [['a', 'after'], ['b'], ['cached']]])
+  await expect(at.mesh.await(backups.restoreActors('WideLedger', { at: time }))).rejects.toThrow(
+    'lacks changes of WideLedger',
+  )
+  await at.mesh.await(backups.restoreActors('WideLedger', { at: lacks[0]!.wholeAt }))
+  expect(await at.tokens(zero, 'wide')).toEqual(['cached'])
+})
+
+test('[moment-names-lacks]: a first upload, a backup and a restore of other actors pass ended journals that are out of reach', async () => {
+  const { at, objects, zero, two, now, caughtUp, newest } = await meshWithCache()
+  const { backups } = at.runtimes.get(zero)!
+  const before = now()
+  await at.mesh.await(at.runtimes.get(zero)!.archiver.flush())
+  const { driver } = at.mesh.peers.get(two)!
+  for (const { key } of at.journals('wide')) driver.roll(key)
+  await at.mesh.until('a journal has ended', () => at.entry('wide')!.segments.length > 0)
+  at.mesh.kill(two)
+  objects.objects.clear()
+  await at.mesh.clock.run(60_000)
+  await at.call(zero, 'a', 'add', 'after')
+  await at.mesh.clock.run(3000)
+  await caughtUp()
+  const { lacks, tokens } = await newest()
+  expect([lacks, tokens]).toEqual([[{ type: 'WideLedger' }], [['a', 'after'], ['b'], []]])
+  const backup = await at.mesh.await(takeBackup(at.mesh, at.runtimes.get(zero)!))
+  expect(backup.lacks).toEqual(lacks)
+  expect(backup.registry.shards.of(at.key('wide'))).toMatchObject({ segments: [], losses: 1 })
+  expect(backup.registry.shards.of(at.key('b'))!.segments).not.toEqual([])
+  await at.mesh.await(backups.restoreActors('Ledger', { at: before, name: 'a' }), 90_000)
+  expect(await at.tokens(zero, 'a')).toEqual(['a'])
+  await expect(
+    at.mesh.await(backups.restoreActors('WideLedger', { at: before }), 90_000),
+  ).rejects.toMatchObject({
+    code: 'MESH_UNAVAILABLE',
+  })
+})
+
+test('[moment-names-lacks]: a journal without a quorum holds back no other one of its living writer', async () => {
+  const mesh = await archivedMesh(5, { types: [Ledger, cacheWith(2)] })
+  const { at, caughtUp, status } = mesh
+  const [zero] = at.ids as [PeerId]
+  await at.place('a', zero, 'a')
+  await at.place('wide', zero, 'cached')
+  const { key } = at.journals('wide').find(({ replicas }) => replicas.length === 2)!
+  at.mesh.network.fate = (_from, _to, message) => ('log' in message && message.log === key ? 'lost' : 0)
+  const stalled = at.send(zero, 'wide', 'add', ['stalled'])
+  await at.mesh.clock.run(100)
+  await at.call(zero, 'a', 'add', 'after')
+  await caughtUp()
+  expect(await restored(at, await mesh.open(), undefined, 'a', 'wide')).toMatchObject({
+    lacks: [{ type: 'WideLedger' }],
+    tokens: [['a', 'after'], ['cached']],
+  })
+  at.mesh.network.fate = undefined
+  await at.mesh.await(stalled)
+  await caughtUp()
+  expect(status()).not.toHaveProperty('lacks')
 })

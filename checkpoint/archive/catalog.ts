@@ -11,7 +11,7 @@
 
 import type { ClockStep } from '../../mesh/registry/types.ts'
 import type { LogKey } from '../mesh-types.ts'
-import { bytes, count, list, object, oneOf, optional, text, tuple } from '../shapes.ts'
+import { bytes, count, flag, list, object, oneOf, optional, text, tuple } from '../shapes.ts'
 import { inParallel } from './in-parallel.ts'
 import { BadObject, type PartStore } from './parts.ts'
 import { LOG_ENTRY, type LogEntry, storedStamp } from './stored-log.ts'
@@ -28,6 +28,10 @@ export interface ArchivedLog extends LogEntry {
   readonly begunAt?: number | undefined
   /** No moment from this stamp on needs it. */
   readonly retiredAt?: number | undefined
+  /** Set if the rest of the journal was out of reach: only moments up to this stamp have all that they need of it. */
+  readonly wholeUpTo?: number | undefined
+  /** Its last blocks have come from its replicas while its writer was silent, so it may end before them. */
+  readonly mayEndSooner?: boolean | undefined
 }
 
 /** All blocks up to `stamp`, and the commands up to it in the first `blocks` of the registry log with that ordinal. */
@@ -59,6 +63,8 @@ export interface Summary {
   readonly spans: readonly Span[]
   readonly clockSteps: readonly ClockStep[]
   readonly position: Position
+  /** Of a backup file, whose registry is cut already: the types that its moment lacks. */
+  readonly lacks?: readonly string[] | undefined
 }
 
 /** The first `kept` frames are those that the catalog has already. */
@@ -82,6 +88,7 @@ const manifest = object<Manifest>({
   ),
   clockSteps: list(tuple(count, count)),
   position: object<Position>({ mark: text(), depth: count, generation: count, blocks: count }),
+  lacks: optional(list(text())),
   base: count,
   previous: bytes,
   logs: list(
@@ -91,6 +98,8 @@ const manifest = object<Manifest>({
       ordinal: count,
       begunAt: optional(count),
       retiredAt: optional(count),
+      wholeUpTo: optional(count),
+      mayEndSooner: optional(flag),
       kept: count,
     }),
   ),

@@ -2,9 +2,15 @@
 
 import { resolve } from 'node:path'
 import { readKey } from '../../node/adapters/secret-files.ts'
-import type { ArchiveGap, ArchiveStatus, Progress } from '../../node/api/archive.ts'
+import {
+  type ArchiveGap,
+  type ArchiveStatus,
+  type Lack,
+  lacksText,
+  type Progress,
+} from '../../node/api/archive.ts'
 import type { CommonOptions, Run } from './command.ts'
-import { duration, megabytes } from './output.ts'
+import { duration, megabytes, wrap } from './output.ts'
 
 const REWRITE_MS = 200
 const PLAIN_MS = 10_000
@@ -41,6 +47,9 @@ export const size = (bytes: number): string =>
 
 export const gapText = ({ from, to, why }: ArchiveGap): string => `from ${iso(from)} to ${iso(to)}: ${why}`
 
+export const lacksLine = (lacks: readonly Lack[] | undefined): string =>
+  lacks ? wrap(`warning: the moment lacks ${lacksText(lacks)}.`) : ''
+
 /** The newest moment with its age, or why there is none. */
 function newestText({ newest, firstUpload }: ArchiveStatus): string {
   if (newest !== undefined) return `${iso(newest)} (${duration(Math.max(0, Date.now() - newest))} ago)`
@@ -51,10 +60,11 @@ function newestText({ newest, firstUpload }: ArchiveStatus): string {
 
 /** For `facts`. */
 export function archiveFacts(archive: ArchiveStatus): readonly (readonly [string, string])[] {
-  const { address, bytes, oldest, gaps } = archive
+  const { address, bytes, oldest, gaps, lacks } = archive
   return [
     ['archive', bytes > 0 ? `${address}, ${size(bytes)}` : address],
     ['  newest', newestText(archive)],
+    ...(lacks ? [['  lacks', `changes of ${lacks.map(({ type }) => type).join(', ')}`] as const] : []),
     ...(oldest === undefined ? [] : [['  oldest', iso(oldest)] as const]),
     ...gaps.map((gap) => ['  gap', gapText(gap)] as const),
   ]

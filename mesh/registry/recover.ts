@@ -156,7 +156,7 @@ function cutSegments(table: RegistryTable): ReadonlyMap<ActorKey, readonly Journ
 }
 
 /** After a loss, older records may be the newest again, so their timers are due again, and their workflows wait. */
-const withLoss = (shard: ShardEntry, shared: (segment: Segment) => Segment): ShardEntry => ({
+export const withLoss = (shard: ShardEntry, shared: (segment: Segment) => Segment): ShardEntry => ({
   ...shard,
   losses: (shard.losses ?? 0) + 1,
   segments: shard.segments.map(({ dueFrom: _, ...segment }) =>
@@ -198,7 +198,7 @@ export function leftBehind(
 }
 
 /** Whether this journal of the shard's owner may have records that its recovery needs. */
-const mayHold = (journal: JournalEntry, shard: ShardEntry): boolean =>
+export const mayHold = (journal: JournalEntry, shard: ShardEntry): boolean =>
   sameClass(journal.class, shard.options.class)
 
 /** What the shard may have lost, in words; empty if nothing. */

@@ -9,9 +9,10 @@
 import type { LogKey } from '../ids.ts'
 import type { Replica } from '../log-types.ts'
 import { resetCopies } from './copies.ts'
-import { leftBehind } from './recover.ts'
+import { leftBehind, mayHold, withLoss } from './recover.ts'
 import { sharing } from './segment-lists.ts'
 import { NO_ACCESS, noErasure, type RegistryTable } from './state.ts'
+import type { RegistryState, ShardEntry } from './types.ts'
 
 export interface Restoration {
   readonly meshId: LogKey
@@ -23,8 +24,48 @@ export interface Restoration {
   readonly logs: ReadonlyMap<LogKey, { readonly key: LogKey; readonly length: number; readonly hash: string }>
 }
 
-/** Makes the registry for a backup, in place. `lengths`: those of its journals at the cut. */
-export function cutRegistry(table: RegistryTable, lengths: ReadonlyMap<LogKey, number>): void {
+/** For each shard that may have records beyond the `length` of those journals: the journals that they would be in. */
+export function shardsBeyond<Short extends { readonly length: number }>(
+  { shards, journals }: RegistryState,
+  short: ReadonlyMap<LogKey, Short>,
+): ReadonlyMap<ShardEntry, readonly Short[]> {
+  const found = new Map<ShardEntry, readonly Short[]>()
+  const open = journals.recent().filter(({ key, status }) => status.kind === 'open' && short.has(key))
+  for (const shard of short.size > 0 ? shards.values() : []) {
+    const keys = [
+      ...open.flatMap((journal) =>
+        journal.boot === shard.owner && mayHold(journal, shard) ? journal.key : [],
+      ),
+      ...shard.segments.flatMap(({ journal, length }) =>
+        length > (short.get(journal)?.length ?? length) ? journal : [],
+      ),
+    ]
+    if (keys.length > 0)
+      found.set(
+        shard,
+        keys.map((key) => short.get(key)!),
+      )
+  }
+  return found
+}
+
+/**
+ * Makes the registry for a backup, in place. `lengths`: those of its journals at the cut. The shards in `lacking` go on with
+ * the records that are there, as after an accepted loss.
+ */
+export function cutRegistry(
+  table: RegistryTable,
+  lengths: ReadonlyMap<LogKey, number>,
+  lacking: Iterable<ShardEntry>,
+): void {
+  const shared = sharing()
+  for (const shard of lacking) {
+    const segments = shard.segments.map((each) => ({
+      ...each,
+      length: Math.min(each.length, lengths.get(each.journal)!),
+    }))
+    table.shards.set(shard.key, withLoss({ ...shard, segments }, shared))
+  }
   const wereOpen = table.journals
     .recent()
     .filter(({ status }) => status.kind === 'open')

@@ -25,11 +25,29 @@ export interface ArchiveGap {
   readonly why: string
 }
 
+/**
+ * A type whose journals were out of reach, as when the only copy is on a dead peer. Some of its actors may be older than the
+ * moment, or missing. A transaction with them can be half there, and a send from or to them lost or repeated.
+ */
+export interface Lack {
+  readonly type: string
+  /** The last moment of the archive that has all of the type, in wall-clock milliseconds. Undefined if there is none. */
+  readonly wholeAt?: number | undefined
+}
+
+/** Follows "lacks" in a sentence. */
+export function lacksText(lacks: readonly Lack[]): string {
+  const named = lacks.map(({ type, wholeAt }) =>
+    wholeAt === undefined ? type : `${type} (whole at ${new Date(wholeAt).toISOString()})`,
+  )
+  return `changes of ${named.join(', ')}, whose journals were out of reach. Those actors may be older or missing, a transaction with them half there, and their sends lost or repeated`
+}
+
 /** Which moments an archive has. Times are wall-clock milliseconds. */
 export interface ArchiveReach {
   /** Undefined until the first upload is complete. */
   readonly oldest?: number | undefined
-  /** Every call that was answered before it is in the archive. Undefined until the first upload is complete. */
+  /** Every call that was answered before it is in the archive, apart from `lacks`. Undefined until the first upload is complete. */
   readonly newest?: number | undefined
   /** Oldest first. A status has only the last ten. */
   readonly gaps: readonly ArchiveGap[]
@@ -51,6 +69,8 @@ export interface ArchiveStatus extends ArchiveReach {
   readonly firstUpload?: number | undefined
   /** The number of a timeline that another mesh has begun after this one's. The upload goes on, and a warning has advice. */
   readonly laterTimeline?: number | undefined
+  /** What the newest moment lacks. Left out if that is whole. */
+  readonly lacks?: readonly Lack[] | undefined
   /** Why the upload does not get on, and what to do. */
   readonly problem?: string | undefined
 }
@@ -69,6 +89,8 @@ export interface VerifiedTimeline extends ArchiveReach {
   readonly timeline: number
   readonly meshId: string
   readonly objects: number
+  /** What its newest moment lacks. Left out if that is whole. */
+  readonly lacks?: readonly Lack[]
 }
 
 /** The result of reading a whole archive. */

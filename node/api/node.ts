@@ -8,7 +8,7 @@ import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ActorClass, ActorClasses, AnyActor, AnyRef, RefOf, StateOf } from './actor.ts'
 import type { ActorPage, ActorQuery } from './actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from './actor-options.ts'
-import type { ArchiveGap, ArchiveOptions, ArchiveStatus, ArchiveVerified, Progress } from './archive.ts'
+import type { ArchiveGap, ArchiveOptions, ArchiveStatus, ArchiveVerified, Lack, Progress } from './archive.ts'
 import type { CallOptions } from './call-options.ts'
 import type { CLOSE } from './close.ts'
 import type { ConsumerStatus } from './consumers.ts'
@@ -338,6 +338,8 @@ export interface BackupOutcome {
   readonly at: number
   readonly actors: number
   readonly bytes: number
+  /** Set if the file is not whole, because some journals were out of reach. */
+  readonly lacks?: readonly Lack[]
 }
 
 /** The result of a restore. */
@@ -350,6 +352,8 @@ export interface RestoreOutcome {
   readonly actors: number
   /** Set if the archive has no moment at the wanted time, so that this one is earlier. */
   readonly gap?: ArchiveGap
+  /** Set if the moment is not whole, because some journals were out of reach at its time. */
+  readonly lacks?: readonly Lack[]
 }
 
 /** Options of `verifyArchive`. */
@@ -708,7 +712,8 @@ export interface MeshNode {
   /**
    * Writes a backup of the whole mesh, as a consistent cut, into a file on this machine. {@link restoreMesh} makes a new
    * mesh from it. It has every call that was answered before. No call waits for it, so a plain method that is running can be
-   * half done in it, as after a crash. Rejects with MESH_UNAVAILABLE if a lost peer is not recovered within a minute, and with BAD_INPUT
+   * half done in it, as after a crash. After ten seconds it passes journals that are out of reach, and the result names their
+   * types in `lacks`. Rejects with MESH_UNAVAILABLE if the registry has no quorum for a minute, and with BAD_INPUT
    * if the file cannot be written, or if there is no key although another peer's archive has one.
    */
   backup(file: string, options?: BackupOptions): Promise<BackupOutcome>

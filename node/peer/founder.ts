@@ -22,7 +22,7 @@ import { idOf, type Timeline, Timelines } from '../../checkpoint/archive/timelin
 import type { FoundingStage } from '../../mesh/founding.ts'
 import { ArchiveReader, reachOf, readSource, userErrorOf } from '../actors/archive/archive-reader.ts'
 import type { Archiver } from '../actors/archive/archiver.ts'
-import type { Progress } from '../api/archive.ts'
+import { lacksText, type Progress } from '../api/archive.ts'
 import { DataDirectoryError, MeshUnavailableError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import type { NodeOptions } from '../api/node.ts'
@@ -160,7 +160,7 @@ async function restore(archive: CheckedArchive, parts: FounderParts): Promise<vo
     driver.stop() // It must not take the pointer of another mesh now.
   }
   const { retentionMs: _, cipher: __, ...source } = archive
-  const { at, actors } = await asRestore(directory.path, () =>
+  const { at, actors, lacks } = await asRestore(directory.path, () =>
     readSource(source, 'restored', (objects, key) =>
       fill(directory.store, objects, {
         self: driver.self,
@@ -175,6 +175,7 @@ async function restore(archive: CheckedArchive, parts: FounderParts): Promise<vo
     { code: 'RESTORED' },
     `the mesh is restored with ${actors} actors, as of ${new Date(at).toISOString()}. It is paused: no alarm, job, workflow or consumer runs until "mesh resume"`,
   )
+  if (lacks) logger.warn({ code: 'ARCHIVE_LACKS' }, `the restored mesh lacks ${lacksText(lacks)}`)
 }
 
 function filledArchive({ url, cipher }: CheckedArchive, { directory }: FounderParts): DataDirectoryError {

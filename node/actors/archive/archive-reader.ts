@@ -7,7 +7,7 @@ import { stat } from 'node:fs/promises'
 import { isDate } from 'node:util/types'
 import { checkAddress, openObjects } from '../../../checkpoint/archive/address.ts'
 import { BackupFile, NoBackup } from '../../../checkpoint/archive/backup-file.ts'
-import { Catalog, type Cut, type Span } from '../../../checkpoint/archive/catalog.ts'
+import { type ArchivedLog, Catalog, type Cut, type Span } from '../../../checkpoint/archive/catalog.ts'
 import type { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import { type ObjectStore, StoreUnavailable } from '../../../checkpoint/archive/object-store.ts'
 import { BadObject, PartStore } from '../../../checkpoint/archive/parts.ts'
@@ -17,6 +17,7 @@ import { OtherFormat } from '../../../checkpoint/format.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
 import { stampAt, timeOf } from '../../../mesh/registry/stamps.ts'
+import type { JournalEntry } from '../../../mesh/registry/types.ts'
 import type { ArchiveAddress, ArchiveGap, ArchiveReach } from '../../api/archive.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
@@ -217,7 +218,7 @@ export class ArchiveReader {
     if (moment.stamp < from)
       throw new Unrestorable('it has no consistent cut at that time', 'Choose a later one')
     for (const journal of moment.registry.journals.values()) this.log(journal.key, lengthOf(journal))
-    return moment
+    return { ...moment, lacks: this.catalog.summary!.lacks?.map((type) => ({ type })) ?? moment.lacks }
   }
 
   /** Throws BadObject unless the archive has that many blocks of the log. */
@@ -249,9 +250,24 @@ export class ArchiveReader {
         lengthOf(journal) === 0 && !this.catalog.logs.has(journal.key)
           ? 0
           : this.log(journal.key, lengthOf(journal)).lengthAt(stamp),
+      shortAt: async (journal, stamp) => {
+        const entry = this.catalog.logs.get(journal.key)
+        if (!isShort(entry, journal, stamp)) return undefined
+        return { length: await this.log(journal.key).lengthAt(stamp), wholeUpTo: entry.wholeUpTo }
+      },
+      since: this.catalog.summary!.spans[0]!.from,
     }
   }
 }
+
+/** Whether the moment at that stamp, whose registry has that journal, may need more of it than the archive has. */
+export const isShort = (
+  entry: ArchivedLog | undefined,
+  { status }: JournalEntry,
+  stamp: number,
+): entry is ArchivedLog & { readonly wholeUpTo: number } =>
+  entry?.wholeUpTo !== undefined &&
+  (status.kind === 'open' ? stamp > entry.wholeUpTo : entry.length < status.length)
 
 export const iso = (time: number): string => new Date(time).toISOString()
 

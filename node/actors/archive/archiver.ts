@@ -14,7 +14,7 @@ import { compareIds, type LogKey } from '../../../mesh/ids.ts'
 import { roleIn } from '../../../mesh/registry/access.ts'
 import { HOSTS, isAmong } from '../../../mesh/registry/roles.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
-import type { ArchiveGap, ArchiveStatus, ArchiveVerified, Progress } from '../../api/archive.ts'
+import type { ArchiveGap, ArchiveStatus, ArchiveVerified, Lack, Progress } from '../../api/archive.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
@@ -36,6 +36,8 @@ const SOON_MS = 250
 const REFUSED_MS = 60_000
 /** How long a peer that stops waits for its last changes to be uploaded. */
 const FLUSH_MS = 3000
+/** After rounds have been held up for so long, they pass silent writers and journals that are out of reach. Within FLUSH_MS. */
+const PASS_AFTER_MS = 1500
 const GAPS_TOLD = 10
 
 const status = object<ArchiveStatus>({
@@ -49,6 +51,7 @@ const status = object<ArchiveStatus>({
   bytes: count,
   firstUpload: optional(number),
   laterTimeline: optional(count),
+  lacks: optional(list(object<Lack>({ type: text(), wholeAt: optional(count) }))),
   problem: optional(text()),
 })
 /** Tells a peer how far the archiver has got. */
@@ -95,6 +98,8 @@ export class Archiver {
   #succeeds: string | undefined
   #isRunning = false
   #toldAt = Number.NEGATIVE_INFINITY
+  /** Since when each round has had to wait for a journal, or to pass one. */
+  #heldUpSince: number | undefined
   /** They wait for a round that begins after their request. */
   #waiting: (() => void)[] = []
   #repair: readonly LogKey[] | undefined
@@ -261,7 +266,7 @@ export class Archiver {
         await this.#wake.wait(Math.max(0, since + pauseMs - clock.now()))
     }
     for (const answer of [...waiting, ...this.#waiting.splice(0)]) answer()
-    this.#writer = undefined
+    this.#writer = this.#heldUpSince = undefined
     this.#isRunning = false
   }
 
@@ -270,13 +275,17 @@ export class Archiver {
     // A deployment fails a round or two, which is nobody's problem.
     const lasting = (problem: string): string | undefined =>
       attempt * SOON_MS > ROUND_MS ? problem : this.status?.problem
+    const now = this.#parts.clock.now()
+    this.#heldUpSince ??= now
+    const mayPass = now - this.#heldUpSince >= PASS_AFTER_MS
     try {
       const writer = await this.#openWriter()
-      const watermark = await takeWatermark(this.#parts)
+      const watermark = await takeWatermark(this.#parts, mayPass)
       if (this.#repair) writer.repair(this.#repair)
       this.#repair = undefined
-      await writer.advance(watermark)
-      const { awaited } = watermark
+      const hasPassed = await writer.advance(watermark, mayPass)
+      const { awaited, unanswered } = watermark
+      if (!hasPassed && awaited === undefined && unanswered.size === 0) this.#heldUpSince = undefined
       this.#tell(
         awaited && lasting(`it waits for the journal of ${awaited}, which neither answers nor is recovered`),
       )
@@ -325,6 +334,7 @@ export class Archiver {
       ...known,
       ...(known && known.newest === undefined && { firstUpload: writer.progress }),
       laterTimeline: writer?.later,
+      ...(writer?.lacks.length && { lacks: writer.lacks }),
       problem,
     })
     this.#toldAt = clock.now()

@@ -10,6 +10,8 @@
 // - [span-needs-all-logs] A span of restorable moments grows only after each log is uploaded that the registry has had
 //   since. If one is gone, the span ends, and the next one begins where that log is not needed any more.
 //   An accepted loss ends it, too: the journal has become shorter than earlier moments need it.
+//   A journal that is only out of reach does not. Its entry says up to where it is whole [moment-names-lacks], until the rest
+//   is uploaded. Then the moments in between are whole, too.
 // - [position-follows-uploads] The catalog's position passes the retirement of a journal only when that is uploaded, or known to be
 //   gone. Otherwise the next archiver would never hear of it.
 // - [timeline-follows-lineage] A mesh that lacks something which its timeline has comes from an old copy of its disks. It
@@ -42,10 +44,14 @@ import { idOf, type Timeline, type Timelines } from '../../../checkpoint/archive
 import type { BootId, LogKey } from '../../../mesh/ids.ts'
 import { stampAt } from '../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../mesh/registry/types.ts'
+import type { Lack } from '../../api/archive.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
+import { SegmentUnreachable } from '../storage/read/journal-reader.ts'
+import { isShort } from './archive-reader.ts'
+import { endedWithLoss, lacksIn, type Short } from './moment.ts'
 import { type Blocks, blocksOf, presentTerms, RegistryReplay, type Term, type Terms } from './terms.ts'
-import type { MeshWatermark } from './watermark.ts'
+import { liveReplicasOf, type MeshWatermark } from './watermark.ts'
 
 /** Enough for the journals of a usual mesh, and to fill a link with a long round trip. Each holds a chunk in memory. */
 const UPLOADS_AT_ONCE = 4
@@ -83,7 +89,8 @@ interface Wanted extends Pick<ArchivedLog, 'key' | 'class' | 'ordinal' | 'begunA
   blocks(from: number, to: number): Blocks
   /** The stamp from which the mesh did without it. */
   readonly unneededAt?: number | undefined
-  readonly isCold?: boolean
+  /** As the registry has it, or had it last. */
+  readonly journal?: JournalEntry
 }
 
 export interface TimelineWriterInit extends RuntimeParts {
@@ -98,6 +105,8 @@ export class TimelineWriter {
   readonly catalog: Catalog
   /** Those of the last round that has ended. At rest, they grow without a manifest. */
   restorable: readonly Span[]
+  /** What the newest of those moments lacks. */
+  lacks: readonly Lack[] = []
   /** The number of a timeline that another mesh has begun since, as of the last check. */
   later: number | undefined
   readonly #init: TimelineWriterInit
@@ -198,8 +207,13 @@ export class TimelineWriter {
     this.#isRepairing = true
   }
 
-  /** One round, up to a watermark that was taken after {@link open}. After ForeignArchive or Overtaken, the writer is of no more use. After other errors, it goes on where it was. */
-  async advance({ stamp, lengths, terms }: MeshWatermark): Promise<void> {
+  /**
+   * One round, up to a watermark that was taken after {@link open}. With `mayPass`, it passes the journals that it cannot read,
+   * and resolves with whether there were any. After ForeignArchive or Overtaken, the writer is of no more use. After other
+   * errors, it goes on where it was.
+   */
+  async advance(watermark: MeshWatermark, mayPass: boolean): Promise<boolean> {
+    const { stamp, lengths, terms, unanswered } = watermark
     if (terms.generation !== this.#position.generation) throw new Overtaken()
     this.#checkBoot()
     await this.#replayAll(terms)
@@ -212,7 +226,16 @@ export class TimelineWriter {
     if (this.catalog.summary === undefined) await this.#commit() // [position-follows-uploads]
     const due = wanted.filter((log) => this.#isDue(log))
     await this.#checkStore(due.length > 0)
-    await inParallel(due, UPLOADS_AT_ONCE, (log) => this.#upload(log))
+    const unread = new Set<LogKey>()
+    await inParallel(due, UPLOADS_AT_ONCE, async (log) => {
+      const { key, journal, unneededAt } = log
+      const isPassable = mayPass && journal !== undefined && unneededAt === undefined
+      if (isPassable && liveReplicasOf(this.#init.mesh, journal).length === 0) return void unread.add(key)
+      await this.#upload(log, unanswered.has(key)).catch((error: unknown) =>
+        isPassable && error instanceof SegmentUnreachable ? unread.add(key) : Promise.reject(error),
+      )
+    })
+    for (const log of wanted) this.#markWhole(log, watermark)
 
     if (this.#mayHaveStrays) await this.#adoptStrays()
     const inUse = new Set([terms.at(terms.depth)!.mark, ...table.journals.keys()])
@@ -231,7 +254,29 @@ export class TimelineWriter {
     const isNewSpan = committed.spans.at(-1)?.to === undefined && this.#spans.at(-1)?.to !== undefined
     if (this.#changed.size > 0 || isBehind || isNewSpan || this.catalog.isBaseWanted) await this.#commit()
     this.restorable = this.#spans
+    const short = new Map<LogKey, Short>()
+    for (const journal of table.journals.values()) {
+      const entry = this.#entryOf(journal.key)
+      if (isShort(entry, journal, cut?.stamp ?? 0)) short.set(journal.key, entry)
+    }
+    this.lacks = lacksIn(table, short, this.#spans[0]!.from)
     await this.#expire()
+    return unread.size > 0
+  }
+
+  /** Sets or clears `wholeUpTo`, before the span grows [span-needs-all-logs]. */
+  #markWhole(
+    { key, ordinal, length, hasEnded, journal, unneededAt }: Wanted,
+    { stamp = 0, lacking }: MeshWatermark,
+  ): void {
+    if (journal === undefined) return
+    const entry = this.#entryOf(key) ?? { ...emptyLog(key), class: 'journal', ordinal }
+    const cut = newestCut(this.#spans)?.stamp ?? 0
+    const hasAll = entry.length >= length && (hasEnded || !lacking.has(key))
+    if (entry.wholeUpTo === undefined) {
+      if (!hasAll && unneededAt === undefined) this.#changed.set(key, { ...entry, wholeUpTo: cut })
+    } else if (hasAll && (hasEnded ? !endedWithLoss(journal) : stamp >= cut))
+      this.#changed.set(key, { ...entry, wholeUpTo: undefined })
   }
 
   async #replayAll(terms: Terms): Promise<void> {
@@ -287,9 +332,10 @@ export class TimelineWriter {
     if (entry) yield* new StoredLog(this.catalog.store, entry).scan(next, Math.min(entry.length, term.length))
   }
 
-  #wantedOf({ key, ordinal, status, coldSegment }: JournalEntry, acknowledged = 0): Wanted {
+  #wantedOf(journal: JournalEntry, acknowledged = 0): Wanted {
+    const { key, ordinal, status } = journal
     const isOpen = status.kind === 'open'
-    const mayBeShorter = isOpen || (status.kind === 'sealed' && status.loss !== undefined)
+    const mayBeShorter = isOpen || endedWithLoss(journal) || this.#entryOf(key)?.mayEndSooner
     if (!mayBeShorter && (this.#entryOf(key)?.length ?? 0) > status.length)
       throw new ForeignArchive(ANOTHER_HISTORY) // [timeline-follows-lineage]
     return {
@@ -298,7 +344,7 @@ export class TimelineWriter {
       ordinal,
       length: isOpen ? acknowledged : status.length,
       hasEnded: !isOpen,
-      isCold: coldSegment !== undefined,
+      journal,
       blocks: (from, to) => blocksOf(this.#init, key, from, to),
     }
   }
@@ -319,7 +365,7 @@ export class TimelineWriter {
     )
   }
 
-  async #upload(log: Wanted): Promise<void> {
+  async #upload(log: Wanted, isFromReplicas: boolean): Promise<void> {
     const { key, ordinal, begunAt, length, hasEnded } = log
     const { mesh, goOn } = this.#init
     const known = this.#entryOf(key)
@@ -329,8 +375,14 @@ export class TimelineWriter {
       !known ||
       (isInUse && (this.#spoiled.has(key) || (known.inventory !== undefined && known.length < length)))
     const entry = isAnew ? emptyLog(key) : known
+    const marks = {
+      retiredAt: undefined,
+      // A journal that is uploaded again is of no use to earlier moments either, until that has ended.
+      wholeUpTo: known && isAnew && log.journal ? 0 : known?.wholeUpTo,
+      mayEndSooner: isFromReplicas || known?.mayEndSooner,
+    }
     const keep = (uploaded: LogEntry): void =>
-      void this.#changed.set(key, { ...uploaded, class: log.class, ordinal, begunAt, retiredAt: undefined })
+      void this.#changed.set(key, { ...uploaded, class: log.class, ordinal, begunAt, ...marks })
     if (entry.inventory && entry.length < length) this.#lose(log)
     if (entry.inventory) return keep(entry)
     const upload =
@@ -343,7 +395,7 @@ export class TimelineWriter {
       goOn()
       const bytes = blocks.reduce((sum, block) => sum + block.length, 0)
       // Only old data can wait. New data comes at the pace of the calls, and its upload has to keep up with that.
-      if (log.isCold && newestCut(this.#spans) === undefined)
+      if (log.journal?.coldSegment && newestCut(this.#spans) === undefined)
         await mesh.background.spend('backup', blocks.length, bytes)
       await upload.add(blocks)
       this.#uncommittedBytes += bytes
@@ -354,8 +406,9 @@ export class TimelineWriter {
       if (this.#uncommittedBytes >= COMMIT_BYTES) await this.#commit()
     }
     if (upload.length < length) this.#lose(log)
-    keep(await (hasEnded ? upload.finish(log.blocks) : upload.flush()))
-    if (!hasEnded) this.#uploads.set(key, upload)
+    keep(await upload.flush())
+    if (hasEnded) keep(await upload.finish(log.blocks))
+    else this.#uploads.set(key, upload)
   }
 
   /** [span-needs-all-logs] */

@@ -11,7 +11,7 @@ import { anything } from '../../../checkpoint/shapes.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
 import type { ArchiveVerified, Progress, VerifiedTimeline } from '../../api/archive.ts'
 import { ArchiveReader, NOTHING_THERE, reachOf, Unrestorable } from './archive-reader.ts'
-import { MomentGone } from './moment.ts'
+import { type Moment, MomentGone } from './moment.ts'
 
 const LOGS_AT_ONCE = 4
 const OBJECTS_AT_ONCE = 8
@@ -81,14 +81,16 @@ class Verification {
       await inParallel(byObject, OBJECTS_AT_ONCE, (some) => this.#readObject(store, some, key))
       return byObject.length
     })
+    let newest: Moment | undefined
     for (const span of summary?.spans ?? [])
       if (span.to)
-        await this.noting(reader.momentIn(span, span.to.stamp)).catch((error: unknown) => {
+        newest = await this.noting(reader.momentIn(span, span.to.stamp)).catch((error: unknown) => {
           if (!(error instanceof Unrestorable || error instanceof MomentGone)) throw error
           this.problems.set(
             `${store.path}manifests/`,
             `has a moment that cannot be restored: ${error.message}`,
           )
+          return undefined
         })
     // The mesh may have let logs expire meanwhile.
     if (this.spoiled.size > 0) this.#forgetExpired(await Catalog.read(store), logs)
@@ -97,6 +99,7 @@ class Verification {
       timeline: timeline?.number ?? 0,
       meshId: summary?.meshId ?? timeline?.meshId ?? '',
       objects: counts.reduce((sum, count) => sum + count, manifests.count),
+      ...(newest?.lacks.length && { lacks: newest.lacks }),
     }
   }
 

@@ -25,7 +25,7 @@ import { JournalLease, serveJournalLeases } from './journal-lease.ts'
 import { patiently, presentMoment, serveFlushes } from './present.ts'
 import { type RestoringParts, restoreActors } from './restore-actors.ts'
 
-/** A lost host is recovered within this time. */
+/** A lost head is replaced within this time. */
 const PATIENCE_MS = 60_000
 
 export class Backups {
@@ -53,9 +53,9 @@ export class Backups {
   async withMoment<Result>(use: (moment: Moment, lease: JournalLease) => Promise<Result>): Promise<Result> {
     const lease = new JournalLease(this.#init)
     try {
-      const moment = await patiently(this.#init, PATIENCE_MS, async () => {
+      const moment = await patiently(this.#init, PATIENCE_MS, async (mayPass) => {
         await lease.renew()
-        return presentMoment(this.#init)
+        return presentMoment(this.#init, mayPass)
       })
       return await use(moment, lease)
     } finally {
@@ -69,7 +69,7 @@ export class Backups {
     moment: Moment,
     lease: JournalLease,
   ): Promise<BackupOutcome> {
-    const { at, registry: table } = moment
+    const { at, registry: table, lacks } = moment
     const bytes = await this.#copy(file, key, moment, lease).catch((cause: unknown) => {
       const failed = `writing the backup to ${file} failed: ${reasonOf(cause)}`
       if (cause instanceof MeshUnavailableError)
@@ -81,6 +81,7 @@ export class Backups {
       at,
       actors: livingIn(table.shards.values().filter(isCounted)),
       bytes,
+      ...(lacks.length > 0 && { lacks }),
     }
   }
 
@@ -123,7 +124,7 @@ export class Backups {
 /** Resolves with the size of the file in bytes. */
 export function writeMoment(
   file: string,
-  { stamp, registry: table }: Moment,
+  { stamp, registry: table, lacks }: Moment,
   blocksIn: (journal: JournalEntry) => Blocks,
   key: Cipher | undefined,
 ): Promise<number> {
@@ -143,6 +144,9 @@ export function writeMoment(
     logs.push({ ...(await upload.flush()), class: 'registry', ordinal: 1, begunAt: table.stamp })
     const spans = [{ from: stamp, to: { stamp, ordinal: 1, blocks } }]
     const position = { mark: meshId, depth: 0, generation: 0, blocks }
-    await new Catalog(store).commit({ meshId, clockSteps, spans, position }, logs)
+    await new Catalog(store).commit(
+      { meshId, clockSteps, spans, position, lacks: lacks.map(({ type }) => type) },
+      logs,
+    )
   })
 }

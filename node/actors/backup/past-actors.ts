@@ -2,7 +2,7 @@
 // backwards, only as far as its last snapshot. Many actors are read together, so that they share the reads of their blocks.
 //
 // - [missing-log-is-no-absence] An actor is absent only if every journal of its shard was read. A journal that is nowhere
-//   fails the whole read.
+//   fails the whole read, and so does a moment that lacks changes of the type.
 // - [prepared-follows-primary] A moment may be in the middle of a commit. A prepared change counts if the primary has the
 //   decision at the same moment. It cannot have dropped that yet, because it waits until all participants have applied it.
 
@@ -15,6 +15,8 @@ import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, compareIds, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { shardsOfType } from '../../../mesh/registry/migrations.ts'
 import type { JournalEntry, ShardEntry } from '../../../mesh/registry/types.ts'
+import { lacksText } from '../../api/archive.ts'
+import { iso, Unrestorable } from '../archive/archive-reader.ts'
 import { lengthOf, type Moment } from '../archive/moment.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import type { JournalCopy } from '../storage/read/journal-copies.ts'
@@ -142,9 +144,17 @@ export class PastActors {
     this.#find = find
   }
 
-  /** The journals that may have records of a type, or of one of its actors. */
+  /** The journals that may have records of a type, or of one of its actors. Throws Unrestorable [missing-log-is-no-absence]. */
   journalsOf(type: string, actor?: ActorKey): readonly PastJournal[] {
-    const { registry } = this.moment
+    const { registry, at, lacks } = this.moment
+    const lack = lacks.find((each) => each.type === type)
+    if (lack !== undefined)
+      throw new Unrestorable(
+        `the moment ${iso(at)} lacks ${lacksText([lack])}`,
+        lack.wholeAt === undefined
+          ? 'Choose another time or backup'
+          : `Choose ${iso(lack.wholeAt)}, or an earlier time`,
+      )
     const shards = actor ? [registry.shards.of(actor)] : shardsOfType(registry, type)
     const keys = new Set(shards.flatMap((shard) => shard?.segments.map(({ journal }) => journal) ?? []))
     return Array.from(keys, (key) => this.#journal(key))

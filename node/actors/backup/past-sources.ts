@@ -36,16 +36,22 @@ export class PastSources {
 
   /** A moment with every call of the type that was answered so far. All that this peer requests afterwards is beyond it. */
   async present(type: string): Promise<PastActors> {
-    const moment = await patiently(this.#parts, PATIENCE_MS, () => presentMoment(this.#parts, type))
+    const moment = await patiently(this.#parts, PATIENCE_MS, (mayPass) =>
+      presentMoment(this.#parts, mayPass, type),
+    )
     return new PastActors(this.#parts, moment, (journal) => this.#find(journal))
   }
 
-  /** The mesh at that time. Rejects with an error for `userErrorOf`. */
-  async at(time: number, present: Moment): Promise<PastActors> {
+  /** The mesh at that time, for reading actors of that type. Rejects with an error for `userErrorOf`. */
+  async at(type: string, time: number, present: Moment): Promise<PastActors> {
     if (time > present.at + AHEAD_MS)
       throw new BadInputError(`${iso(time)} is in the future: the time of the mesh is ${iso(present.at)}`)
     const stamp = Math.min(present.stamp, stampAt(present.registry.clockSteps, Math.floor(time)))
-    const onDisks = () => momentOnDisks(this.#parts, stamp)
+    const onDisks = async (mayPass: boolean): Promise<Moment> => {
+      const moment = await momentOnDisks(this.#parts, stamp, mayPass)
+      if (!moment.lacks.some((lack) => lack.type === type)) return moment
+      throw new MomentGone(`the disks have lost changes of ${type} from that time`)
+    }
     const moment = await patiently(this.#parts, PATIENCE_MS, onDisks).catch(async (error: unknown) => {
       if (!(error instanceof MomentGone || error instanceof StoreUnavailable)) throw error
       const archive = await this.#opened(time)
@@ -85,7 +91,9 @@ export class PastSources {
     const length = lengthOf(journal)
     // The replicas may have dropped a journal of whose retirement this peer has yet to learn.
     await mesh.catchUp()
-    if (mesh.registry!.journals.has(key)) return journalCopies.live({ journal: key, ordinal, length })
+    const live = mesh.registry!.journals.get(key)
+    if (live && (live.status.kind === 'open' || live.status.length >= length))
+      return journalCopies.live({ journal: key, ordinal, length })
     const retained = await pastLogs.open(key, length).catch((error: Error) => error)
     if (retained !== undefined && !(retained instanceof Error)) return retained
     const archive = await this.#opened(time)

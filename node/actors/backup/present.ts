@@ -9,11 +9,12 @@ import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type PeerId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
+import { lacksText } from '../../api/archive.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { type Moment, MomentGone, momentAt, pastOfMesh } from '../archive/moment.ts'
-import { takeWatermark, watermarkBeyond } from '../archive/watermark.ts'
+import { ACKNOWLEDGED_MS, takeWatermark, watermarkBeyond } from '../archive/watermark.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 
@@ -39,46 +40,55 @@ export function serveFlushes({ mesh, hosting }: RuntimeParts): void {
 
 /**
  * With `type`, only the calls of that type are certain to be in the moment. All that this peer requests afterwards is
- * beyond the moment. Rejects with MESH_UNAVAILABLE, which is worth another try.
+ * beyond the moment. `mayPass`: see [replicas-stand-in]. Only a moment of all types may then have lacks. Rejects with
+ * MESH_UNAVAILABLE, which is worth another try.
  */
-export async function presentMoment(parts: RuntimeParts, type?: string): Promise<Moment> {
+export async function presentMoment(parts: RuntimeParts, mayPass: boolean, type?: string): Promise<Moment> {
   const { mesh } = parts
   await mesh.catchUp()
+  // A writer that is passed cannot store its deferred changes. They are lost with it, as in any crash.
+  const { unanswered = [], lacking = [] } = mayPass ? await takeWatermark(parts, true) : {}
+  const passed = [...unanswered, ...lacking].flatMap((key) => mesh.registry!.journals.get(key)?.boot ?? [])
   const flush = (peer: PeerId) =>
     mesh.ask(peer, FLUSH, { type }, FLUSH_MS).catch((cause: unknown) => {
+      if (passed.some((boot) => peerOfBoot(boot) === peer)) return
       throw new MeshUnavailableError(
         `the last changes at ${knownNames(mesh)(peer)} may not be stored (${reasonOf(cause)}). Try again when "mesh status" has no warnings`,
         { cause },
       )
     })
   await Promise.all(ownersIn(mesh.registry!, type).map(flush)) // [present-has-answered-calls]
-  await takeWatermark(parts) // The answers bring the stamps of all writers.
+  await takeWatermark(parts, mayPass) // The answers bring the stamps of all writers.
   const stamp = mesh.stamps.pass()
-  const moment = await momentOnDisks(parts, stamp).catch((cause: unknown) => {
+  const moment = await momentOnDisks(parts, stamp, mayPass).catch((cause: unknown) => {
     throw cause instanceof MomentGone
       ? new MeshUnavailableError(`${cause.message}. Try again`, { cause })
       : cause
   })
   if (moment.stamp < stamp) throw new MeshUnavailableError('a host was recovered just now. Try again')
-  return moment
+  const lacks = moment.lacks.filter((each) => (type === undefined ? !mayPass : each.type === type))
+  if (lacks.length === 0) return moment
+  throw new MeshUnavailableError(
+    `the mesh lacks ${lacksText(lacks)}. Try again when "mesh status" has no warnings`,
+  )
 }
 
 /** The moment at that stamp, or shortly before it, from the logs that the peers use or retain. Rejects with MESH_UNAVAILABLE or MomentGone. */
-export async function momentOnDisks(parts: RuntimeParts, stamp: number): Promise<Moment> {
-  return momentAt(pastOfMesh(parts, await watermarkBeyond(parts, stamp)), stamp)
+export async function momentOnDisks(parts: RuntimeParts, stamp: number, mayPass: boolean): Promise<Moment> {
+  return momentAt(pastOfMesh(parts, await watermarkBeyond(parts, stamp, mayPass)), stamp)
 }
 
-/** Repeats `find` while the mesh is unavailable, as it is until a lost host is recovered. */
+/** Repeats `find` while the mesh is unavailable, as it is until a lost host is recovered. If that lasts, `find` may pass it. */
 export async function patiently<Found>(
   { clock, checkOpen }: RuntimeParts,
   patienceMs: number,
-  find: () => Promise<Found>,
+  find: (mayPass: boolean) => Promise<Found>,
 ): Promise<Found> {
-  const until = clock.now() + patienceMs
+  const [passAt, until] = [clock.now() + ACKNOWLEDGED_MS, clock.now() + patienceMs]
   for (const pause = new Backoff(50, 1000); ; await sleep(clock, pause.next())) {
     checkOpen()
     try {
-      return await find()
+      return await find(clock.now() >= passAt)
     } catch (error) {
       if (!(error instanceof MeshUnavailableError) || clock.now() >= until) throw error
     }

@@ -132,7 +132,7 @@ export async function restoreActors(
         await sources.present(type),
       )
     const present = await sources.present(type)
-    if (source === undefined) return await restore(await sources.at(at!, present.moment), present)
+    if (source === undefined) return await restore(await sources.at(type, at!, present.moment), present)
     return await readSource(source, 'restored', async (objects, key) => {
       const reader = await ArchiveReader.open(objects, key ?? parts.archiveKey(), { at })
       const moment = await wholeMomentIn(reader, at)

@@ -34,7 +34,7 @@ export interface Restored {
 
 export async function foundRestoredMesh(
   store: LogStore,
-  { self, moment: { at, registry: table }, blocksOf, succeeds, randomId, beforeFounding }: Restored,
+  { self, moment: { at, registry: table, lacks }, blocksOf, succeeds, randomId, beforeFounding }: Restored,
 ): Promise<RestoreOutcome> {
   // The owners have counted the actors of cold segments already.
   async function* counted(journal: JournalEntry): Blocks {
@@ -87,5 +87,6 @@ export async function foundRestoredMesh(
     meshId: key,
     at,
     actors: livingIn(table.shards.values().filter(isCounted)),
+    ...(lacks.length > 0 && { lacks }),
   }
 }

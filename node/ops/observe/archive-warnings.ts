@@ -5,7 +5,7 @@
 
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { type Archiver, archiverOf, hostsAndKeepers } from '../../actors/archive/archiver.ts'
-import type { ArchiveStatus } from '../../api/archive.ts'
+import { type ArchiveStatus, lacksText } from '../../api/archive.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import type { Warning } from './lasting-warnings.ts'
 
@@ -61,6 +61,7 @@ export class ArchiveWarnings {
     return [
       ...behind(registry, status, isLate),
       ...(isLate ? firstUpload(status) : []),
+      ...lacking(status),
       ...takenOver(status),
       ...this.#newGaps(status, this.#since, now),
       ...this.#disagreements(registry, now),
@@ -158,6 +159,18 @@ function takenOver(status: ArchiveStatus | undefined): readonly Warning[] {
     },
   ]
 }
+
+const lacking = (status: ArchiveStatus | undefined): readonly Warning[] =>
+  status?.lacks === undefined
+    ? []
+    : [
+        {
+          key: 'archive lacks',
+          code: 'ARCHIVE_LACKS',
+          text: `the archive goes on, but lacks ${lacksText(status.lacks)}. Start the lost peers again, or give their data up with "mesh rescue"`,
+          over: 'the newest moment of the archive is whole again',
+        },
+      ]
 
 const firstUpload = (status: ArchiveStatus | undefined): readonly Warning[] =>
   status?.firstUpload === undefined

@@ -23,6 +23,9 @@ import { RecentRecords } from './recent-records.ts'
 /** If more bytes of one class are on their way to the replicas, actors stop executing calls. */
 const MAX_BACKLOG_BYTES = 64 * 1024 * 1024
 
+/** A block that has waited so long for its replicas waits for a lost majority. It holds back no watermark any more. */
+const STALLED_MS = 5000
+
 /** Closing a rolled journal takes a tick and a command. */
 const CLOSE_LOOK_MS = 50
 
@@ -39,6 +42,8 @@ export interface Watermark {
   readonly boot: BootId
   readonly stamp: number
   readonly lengths: readonly (readonly [journal: LogKey, length: number])[]
+  /** The journals for which `stamp` does not hold, because they have no quorum. */
+  readonly stalled: readonly LogKey[]
 }
 
 type Placed = Pick<Link, 'journal' | 'blocks'>
@@ -96,11 +101,14 @@ export class JournalWriter {
     const open = [...this.#written.values()].filter(
       ({ key }) => registry?.journals.get(key)?.status.kind === 'open',
     )
-    const underWay = open.flatMap(({ stamps: [oldest] }) => (oldest === undefined ? [] : oldest - 1))
+    const waiting = open.flatMap(({ key, stamps: [oldest] }) => (oldest === undefined ? [] : { key, oldest }))
+    const stalled = waiting.flatMap(({ key, oldest }) => (oldest < stamps.read() - STALLED_MS ? key : []))
+    const underWay = waiting.flatMap(({ key, oldest }) => (stalled.includes(key) ? [] : oldest - 1))
     return {
       boot,
       stamp: Math.min(stamps.pass(), ...underWay), // [watermark-is-final]
       lengths: open.map(({ key, acknowledged }) => [key, acknowledged]),
+      stalled,
     }
   }
 
