@@ -88,6 +88,7 @@ test('every peer shows the newest moment, and a verification names a missing obj
 test('a restore says which moment it got, and its advice for taking the archive over works', async () => {
   const archive = tempDir()
   const origin = await start({ archive })
+  await vi.waitFor(() => expect(origin.node.status().archive?.oldest).toBeDefined(), PATIENCE_MS)
   const between = await addArchived(origin.node)
   await sleep(5)
   await addArchived(origin.node)
@@ -109,6 +110,7 @@ test('a restore says which moment it got, and its advice for taking the archive 
   const late = await takeOver(soon)
   expect(late.out).toMatch(new RegExp(`That is .+ before ${soon}`))
   expect(late.out).toContain(`--actors <module> --archive ${archive}\n`)
+  rmSync(join(archive, 'leases'), { recursive: true }) // That mesh never starts, and its lease would take 20 s to expire.
   const asJson = await cli(['restore', archive, '--json', '--data-dir', tempDir()], { isTty: true })
   expect(JSON.parse(asJson.out)).toMatchObject({ actors: 1 })
 

@@ -55,7 +55,7 @@ const takeOverCommand: CommandSpec = {
   usage: 'take-over',
   summary: 'Let this mesh go on at an address that has the archive of another one.',
   details:
-    'Use it only if the other mesh is gone for good. This mesh begins a timeline of its own there, and a restore then gives its state.',
+    'Use it only if the other mesh is gone for good: it fails while that runs. This mesh begins a timeline of its own there, and a restore then gives its state.',
   destroys: true,
   async run(run) {
     await confirm(

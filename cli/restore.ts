@@ -39,7 +39,7 @@ export const restoreCommand: CommandSpec = {
         'the moment to restore, such as 2026-03-01T14:30:00Z, or 15m for so long ago (default: the newest)',
         (text) => parseTime(text, '--at'),
       )
-      .option('--timeline <n>', 'which one, if two meshes have written to the address at once', (text) =>
+      .option('--timeline <n>', 'which one, to get the last changes of a mesh that was taken over', (text) =>
         parseCount(text, '--timeline', 1, 1_000_000),
       )
       .option(

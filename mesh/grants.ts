@@ -104,6 +104,7 @@ export const GRANTS = {
     lend: HOSTS,
     copied: HOSTS,
     resume: HOSTS,
+    superseded: HOSTS,
 
     retire: 'head',
     rekeep: 'head',

@@ -82,6 +82,7 @@ export {
   ActorError,
   ActorUnavailableError,
   AmbiguousRerunError,
+  ArchiveTakenOverError,
   BadInputError,
   CallCancelledError,
   CallExpiredError,

@@ -3,21 +3,23 @@
 
 import { expect, test, vi } from 'vitest'
 import { MemoryObjects } from '../checkpoint/archive/object-store.ts'
-import { type Timeline, Timelines } from '../checkpoint/archive/timelines.ts'
+import { Timelines } from '../checkpoint/archive/timelines.ts'
 import { stampOf } from '../checkpoint/records/records.ts'
 import type { PeerId } from '../mesh/ids.ts'
 import { ArchiveReader, reachOf } from '../node/actors/archive/archive-reader.ts'
 import type { ArchiveInit } from '../node/actors/archive/archiver.ts'
+import { asFounder, LEASE_MS, Lease } from '../node/actors/archive/lease.ts'
 import { lengthOf } from '../node/actors/archive/moment.ts'
 import { verifyObjects } from '../node/actors/archive/verification.ts'
 import { newestIn, type PlacedBlock } from '../node/actors/backup/backed-up-actors.ts'
 import { restoreOne } from '../node/actors/test-support/restore-one.ts'
 import { ArchiveWarnings } from '../node/ops/observe/archive-warnings.ts'
 import { LastingWarnings, type Warning } from '../node/ops/observe/lasting-warnings.ts'
+import { Readiness } from '../node/ops/observe/readiness.ts'
 import { leave } from '../node/peer/leave.ts'
 import { EPOCH } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
-import { meshOf } from './actor-stage.ts'
+import { code, meshOf, watch } from './actor-stage.ts'
 import { takeBackup } from './backup.ts'
 import { Ledger, type LedgerState } from './ledger.ts'
 
@@ -241,13 +243,14 @@ test('what was erased leaves the archive after the retention', async () => {
   expect((await restored(at, await mesh.open(), undefined, 'a')).tokens).toEqual([['stays0', 'stays1']])
 })
 
-test('each byte is uploaded once, with few requests, and with none at rest', async () => {
+test('each byte is uploaded once, with few requests, and with none but those for the lease at rest', async () => {
   const mesh = await archivedMesh(3)
   const { at, objects, status, now } = mesh
   await write(mesh, 'first', 1)
   await mesh.caughtUp()
   const spies = (['put', 'get', 'list', 'remove'] as const).map((method) => vi.spyOn(objects, method))
-  const requests = (): number => spies.reduce((sum, spy) => sum + spy.mock.calls.length, 0)
+  const names = (): string[] => spies.flatMap((spy) => spy.mock.calls.map(([name]) => `${name}`))
+  const requests = (): number => names().filter((name) => !name.startsWith('leases/')).length
   const since = now()
   await write(mesh, 'busy', 600)
   expect(requests() / ((now() - since) / 1000)).toBeLessThan(1.3)
@@ -255,6 +258,8 @@ test('each byte is uploaded once, with few requests, and with none at rest', asy
   const atRest = requests()
   await at.mesh.clock.run(120_000)
   expect(requests()).toBe(atRest)
+  expect((names().length - atRest) / ((now() - since) / 1000)).toBeLessThan(0.7)
+  expect(await objects.list('leases/')).toHaveLength(2)
   expect(now() - status().newest!).toBeLessThan(5000)
   const chunks = [...objects.objects].filter(([name]) => name.includes('/logs/'))
   expect(chunks.reduce((sum, [, { length }]) => sum + length, 0)).toBe(status().bytes)
@@ -562,20 +567,6 @@ test('an erasure waits for a store that fails for a few seconds, and leaves no g
   expect(mesh.status().gaps).toEqual([])
 })
 
-test('a timeline that is still written does not pass for ended when the one after it has expired', async () => {
-  const timelines = new Timelines(new MemoryObjects(), undefined)
-  const begin = async () => (await timelines.begin(await timelines.all(), { meshId: 'mesh', at: 0 }))!
-  const addManifest = (timeline: Timeline) => timelines.storeOf(timeline).putValue('manifests/0000000001', 0)
-  const first = await begin()
-  const second = await begin()
-  await addManifest(first)
-  await addManifest(second)
-  const third = await begin()
-  await timelines.remove(second)
-  await timelines.storeOf(first).putValue('manifests/0000000002', 0)
-  expect(await timelines.hasEnded(first, third)).toBe(false)
-})
-
 class SingleLedger extends Ledger {
   static readonly actorName = 'Ledger'
   static override readonly options = { ...Ledger.options, replicas: 1 }
@@ -737,4 +728,146 @@ test('[moment-names-lacks]: a journal without a quorum holds back no other one o
   await at.mesh.await(stalled)
   await caughtUp()
   expect(status()).not.toHaveProperty('lacks')
+})
+
+/** A peer with an empty disk that waits for the lease, and then begins a timeline unless `work` fails. Its clock shows another year. */
+function founder({ mesh }: ActorMesh, objects: MemoryObjects, self = 'founder', work = async () => {}) {
+  const clock = {
+    now: () => mesh.clock.now + 400 * DAY_MS,
+    wall: () => 0,
+    setTimer: (delayMs: number, callback: () => void) => mesh.clock.set(delayMs, callback),
+  }
+  return asFounder({ objects, key: undefined, clock, self, patienceMs: DAY_MS }, async (claim) => {
+    await work()
+    await claim.confirm()
+    const timelines = new Timelines(objects, undefined)
+    await timelines.begin(await timelines.all(), { meshId: self, at: 0 })
+    return claim.isComplete
+  })
+}
+
+/** The same objects, by a way that can fail on its own. */
+const otherWayTo = ({ objects }: MemoryObjects): MemoryObjects =>
+  Object.assign(new MemoryObjects(), { objects })
+
+test('[founder-holds-lease] [expiry-needs-no-clock]: a founder waits through rest, changes of the archiver, wrong clocks and outages', async () => {
+  const mesh = await archivedMesh(3)
+  const { at, objects } = mesh
+  const [zero] = at.ids as [PeerId]
+  const founding = founder(at, objects)
+  const seen = watch(founding)
+  await at.mesh.clock.run(3 * LEASE_MS)
+  await deploy(at)
+  at.mesh.freeze(zero)
+  await at.mesh.clock.run(2 * LEASE_MS)
+  at.mesh.thaw(zero)
+  for (const { clock } of at.live) clock.jump(-DAY_MS)
+  objects.isAway = true
+  await at.mesh.clock.run(2 * LEASE_MS)
+  await write(mesh, 'away', 1)
+  objects.isAway = false
+  await at.mesh.clock.run(2 * LEASE_MS)
+  await write(mesh, 'back', 1)
+  expect(seen.settled).toBe(false)
+  for (const id of at.ids) at.mesh.kill(id)
+  expect(await at.mesh.await(founding, LEASE_MS + 1000)).toBe(false)
+})
+
+test('[founder-holds-lease]: one of two founders follows an orderly stop at once, also after a third has failed', async () => {
+  const mesh = await archivedMesh(1)
+  const { at, objects } = mesh
+  const failing = code(founder(at, objects, 'failing', () => Promise.reject('no room')))
+  await write(mesh, 'last', 1)
+  const runtime = at.runtimes.get(at.head)!
+  await at.mesh.await(runtime.finish('closing').then(() => runtime.archiver.finish()))
+  expect(await at.mesh.await(failing, 1000)).toBe('no room')
+  const slowly = () => new Promise<void>((resolve) => at.mesh.clock.set(3 * LEASE_MS, resolve))
+  at.mesh.kill(at.head)
+  const both = ['one', 'other'].map((self) => founder(at, objects, self, slowly))
+  expect(await at.mesh.await(Promise.race(both), 3 * LEASE_MS + 1000)).toBe(true)
+  expect(await new Timelines(objects, undefined).numbers()).toEqual([1, 2])
+  expect((await restored(at, await mesh.open(), undefined, 'a')).tokens).toEqual([['last0']])
+})
+
+test('[highest-lease-counts]: a holder that wakes up does not get a number that was used and removed', async () => {
+  const [objects, clock] = [new MemoryObjects(), { now: () => 0 } as never]
+  const [frozen, successor] = [new Lease(objects, undefined, clock), new Lease(objects, undefined, clock)]
+  await frozen.write('frozen')
+  await successor.look()
+  for (let n = 0; n < 5; n++) await successor.write('successor')
+  expect(await frozen.write('frozen')).toBe(false)
+  expect(await successor.write('successor')).toBe(true)
+})
+
+test.each([1, 3])(
+  '[superseded-mesh-takes-no-writes]: %i peers that were cut off from their store find a successor, until a person decides',
+  async (peers) => {
+    const mesh = await archivedMesh(peers)
+    const { at, objects } = mesh
+    const { texts } = watchWarnings(at)
+    const runtime = () => at.runtimes.get(at.ids.at(-1)!)!
+    await write(mesh, 'before', 1)
+    await mesh.caughtUp()
+    objects.isAway = true
+    await at.mesh.await(founder(at, otherWayTo(objects)))
+    await write(mesh, 'unaware', 1) // [only-a-successor-supersedes]
+    objects.isAway = false
+    await at.mesh.clock.run(7000)
+    const tokens = ['before0', 'unaware0']
+    const expectRefusals = async (): Promise<void> => {
+      for (const change of [
+        () => at.send(at.ids[0]!, 'a', 'add', ['refused']),
+        () => at.send(at.ids[0]!, 'new', 'add', ['refused']),
+        () => runtime().kv.put('key', 1),
+        () => runtime().delete('Ledger', 'a'),
+        () => runtime().transactions.run((tx) => tx.actor(Ledger, 'a').add('refused')),
+      ])
+        expect(await at.mesh.await(code(change()))).toBe('ARCHIVE_TAKEN_OVER')
+      expect(await at.tokens(at.ids[0]!, 'a')).toEqual(tokens)
+      for (const { id, driver, clock } of at.live) {
+        expect(texts(id)).toContain('mesh archive take-over')
+        expect(await new Readiness(driver, clock, () => false).whyNotServing()).toBe(texts(id))
+      }
+    }
+    await expectRefusals()
+    const own = await ArchiveReader.open(objects, undefined, { timeline: 1 })
+    expect((await restored(at, own, undefined, 'a')).tokens).toEqual([tokens])
+    await at.mesh.clock.run(2 * LEASE_MS)
+    objects.isAway = true
+    await deploy(at)
+    await at.mesh.clock.run(2000)
+    await expectRefusals()
+    objects.isAway = false
+    await at.mesh.await(runtime().archiver.takeOver())
+    await at.mesh.clock.run(6000)
+    await write(mesh, 'again', 1)
+    await mesh.caughtUp()
+    expect((await restored(at, await mesh.open(), undefined, 'a')).tokens).toEqual([[...tokens, 'again0']])
+  },
+)
+
+test('[newest-timeline-regains-lease]: a founder that hangs stops the writes only until its lease expires, and then founds nothing', async () => {
+  const mesh = await archivedMesh(1)
+  const { at, objects } = mesh
+  await mesh.caughtUp()
+  const [way, hasLease, thawed] = [
+    otherWayTo(objects),
+    Promise.withResolvers<void>(),
+    Promise.withResolvers<void>(),
+  ]
+  objects.isAway = true
+  const founding = founder(at, way, 'founder', () => {
+    way.isAway = true
+    hasLease.resolve()
+    return thawed.promise
+  })
+  await at.mesh.await(hasLease.promise)
+  objects.isAway = false
+  await at.mesh.clock.run(6000)
+  expect(await at.mesh.await(code(at.send(at.head, 'a', 'add', ['refused'])))).toBe('ARCHIVE_TAKEN_OVER')
+  await at.mesh.clock.run(LEASE_MS + 5000)
+  await write(mesh, 'again', 1)
+  way.isAway = false
+  thawed.resolve()
+  expect(await at.mesh.await(code(founding))).toBe('MESH_UNAVAILABLE')
 })

@@ -1,5 +1,5 @@
 // A bank on three processes backs itself up to a real S3 server, through kills, deployments and an outage. Then all its
-// disks are deleted, and it is restored to random moments.
+// disks are deleted, and it is restored to random moments. And a single server without a volume is deployed.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,7 +9,7 @@ import { pino } from 'pino'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { hasSeaweed, startSeaweed } from '../checkpoint/archive/test-support/seaweed.ts'
 import { CLOSE } from '../node/api/close.ts'
-import { createNode, restoreMesh, verifyArchive } from '../node/index.ts'
+import { Actor, createNode, restoreMesh, verifyArchive } from '../node/index.ts'
 import { ControlClient } from '../node/ops/control/client.ts'
 import { seededRandom } from './random.ts'
 import { Account, OPENING } from './test-support/bank.ts'
@@ -128,4 +128,55 @@ test.skipIf(!hasSeaweed)(
     }
   },
   420_000,
+)
+
+class Orders extends Actor {
+  override state = { count: 0 }
+  place(): number {
+    return ++this.state.count
+  }
+}
+
+test.skipIf(!hasSeaweed)(
+  'overlapping deployments of a server without a volume lose no answered call',
+  async () => {
+    const bucket = await startSeaweed()
+    onTestFinished(() => bucket.stop())
+    const archive = { url: bucket.url('shop'), credentials: bucket.credentials, restore: true }
+    const logged: string[] = []
+    const logger = pino({ level: 'warn' }, { write: (line) => logged.push(line) })
+    const container = async () => {
+      const dataDir = mkdtempSync(join(tmpdir(), 'container-'))
+      onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
+      const node = await createNode({ dataDir, actors: { Orders }, archive, logger })
+      onTestFinished(() => node[CLOSE]())
+      return node
+    }
+    const answered = NAMES.map(() => 0)
+    let node = await container()
+    for (let deployment = 1; deployment <= 2; deployment++) {
+      const old = node
+      // Each client calls until the server refuses it.
+      const clients = NAMES.map(async (name, n) => {
+        const place = () =>
+          old
+            .actor(Orders, name)
+            .place()
+            .catch(() => undefined)
+        for (let count = await place(); count !== undefined; count = await place()) answered[n] = count
+      })
+      const starting = container()
+      await vi.waitFor(
+        () => expect(logged.filter((line) => line.includes('ARCHIVE_IN_USE'))).toHaveLength(deployment),
+        20_000,
+      )
+      await old.leave()
+      await Promise.all(clients)
+      node = await starting
+      expect(node.status().paused).toBe(false)
+      for (const [n, name] of NAMES.entries())
+        expect(await node.actor(Orders, name).place()).toBe(++answered[n]!)
+    }
+  },
+  120_000,
 )

@@ -4,12 +4,12 @@
 //     timelines/1    1/manifests/…    1/logs/…      the first mesh
 //     timelines/2    2/manifests/…    2/logs/…      its successor
 //
-// - [own-timeline-only] A mesh writes only into a timeline that it has begun. It begins one after another's only if a
-//   person has said that the other mesh is gone, or if that has no moment. Otherwise a copy for staging would pass for the newest state.
+// - [own-timeline-only] A mesh writes only into a timeline that it has begun. It begins one only while it has
+//   the lease of the archive. Otherwise a copy for staging would pass for the newest state.
 // - [one-key-per-address] The markers are encrypted, too, and every reader and writer begins with them. So a peer that
 //   lacks the key, or has another one, writes nothing to the address, not even a new timeline.
 
-import { count, list, object, text, tuple } from '../shapes.ts'
+import { count, object, text } from '../shapes.ts'
 import { manifestsIn } from './catalog.ts'
 import type { Cipher } from './cipher.ts'
 import type { ObjectStore } from './object-store.ts'
@@ -19,10 +19,8 @@ interface Marker {
   readonly meshId: string
   /** When it began, in wall-clock milliseconds. */
   readonly at: number
-  /** The newest manifest of each timeline before it, at that time. */
-  readonly after: readonly (readonly [timeline: number, manifest: number])[]
 }
-const marker = object<Marker>({ meshId: text(), at: count, after: list(tuple(count, count)) })
+const marker = object<Marker>({ meshId: text(), at: count })
 
 export interface Timeline extends Marker {
   readonly number: number
@@ -86,19 +84,9 @@ export class Timelines {
   }
 
   /** Begins the timeline after these, which are all. Undefined if another peer or mesh was faster. */
-  async begin(all: readonly Timeline[], own: Omit<Marker, 'after'>): Promise<Timeline | undefined> {
-    const after = await Promise.all(
-      all.map(async (each) => [each.number, await this.#newestOf(each)] as const),
-    )
+  async begin(all: readonly Timeline[], value: Marker): Promise<Timeline | undefined> {
     const number = (all.at(-1)?.number ?? 0) + 1
-    const value = { ...own, after }
     return (await this.#markers.putValue(markerOf(number), value)) && { ...value, number }
-  }
-
-  /** Whether its mesh has written nothing since the later timeline began. */
-  async hasEnded(timeline: Timeline, later: Timeline): Promise<boolean> {
-    const [, known = 0] = later.after.find(([number]) => number === timeline.number) ?? []
-    return (await this.#newestOf(timeline)) <= known
   }
 
   /** Its manifests go first, so that what is left is never taken for an archive. Its marker goes last, so that this is repeated. */

@@ -72,6 +72,7 @@ const BY_ERROR_CODE: ReadonlyMap<string, ExitCode> = new Map(
     MAILBOX_FULL: EXIT.unavailable,
     TOO_MANY_KEYS: EXIT.unavailable,
     OVERLOADED: EXIT.unavailable,
+    ARCHIVE_TAKEN_OVER: EXIT.unavailable,
     DISK_FULL: EXIT.unavailable,
     QUARANTINED: EXIT.unavailable,
     INDEX_NOT_READY: EXIT.unavailable,

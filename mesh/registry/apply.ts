@@ -198,6 +198,10 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
     case 'resume':
       delete table.isPaused
       return done
+    case 'superseded':
+      if (command.isSuperseded) table.isSuperseded = true
+      else delete table.isSuperseded
+      return done
   }
 }
 

@@ -20,6 +20,8 @@ export interface Restoration {
   readonly replica: Replica
   /** See RegistryState. */
   readonly succeeds?: string | undefined
+  /** The former mesh has stopped at this very moment, so none of its work can run a second time. */
+  readonly isComplete?: boolean | undefined
   /** For each journal in the backup, the new log with its blocks. */
   readonly logs: ReadonlyMap<LogKey, { readonly key: LogKey; readonly length: number; readonly hash: string }>
 }
@@ -100,11 +102,12 @@ export function cutRegistry(
 /** Edits the table of a backup in place. */
 export function restoreRegistry(
   table: RegistryTable,
-  { meshId, replica, logs, succeeds }: Restoration,
+  { meshId, replica, logs, succeeds, isComplete }: Restoration,
 ): void {
   table.restoredFrom ??= table.meshId
   table.meshId = meshId
-  table.isPaused = true // [paused-mesh-begins-nothing]
+  if (!isComplete) table.isPaused = true // [paused-mesh-begins-nothing]
+  delete table.isSuperseded
   table.succeeds = succeeds
   const journals = [...table.journals.values()]
   const shared = sharing()

@@ -32,6 +32,7 @@ export interface RegistryTable extends RegistryState {
   succeeds?: string | undefined
   restoredFrom?: LogKey
   isPaused?: true
+  isSuperseded?: true
   erasure: Erasure
   access: Access
   copies: number
@@ -101,6 +102,7 @@ export function encodeRegistry(table: RegistryTable): unknown {
     ...(table.succeeds && { succeeds: table.succeeds }),
     ...(table.restoredFrom && { restoredFrom: table.restoredFrom }),
     ...(table.isPaused && { isPaused: true }),
+    ...(table.isSuperseded && { isSuperseded: true }),
     ...(table.access !== NO_ACCESS && { access: table.access }),
     erasure: table.erasure,
     copies: table.copies,
@@ -147,6 +149,7 @@ type Encoded = {
   succeeds?: string
   restoredFrom?: LogKey
   isPaused?: true
+  isSuperseded?: true
   erasure: Erasure
   access?: Access
   copies: number
@@ -188,6 +191,7 @@ export function decodeRegistry(value: unknown, former?: RegistryTable): Registry
     ...(encoded.succeeds && { succeeds: encoded.succeeds }),
     ...(encoded.restoredFrom && { restoredFrom: encoded.restoredFrom }),
     ...(encoded.isPaused && { isPaused: true }),
+    ...(encoded.isSuperseded && { isSuperseded: true }),
     erasure: encoded.erasure,
     access: encoded.access ?? NO_ACCESS,
     copies: encoded.copies,

@@ -343,6 +343,8 @@ export interface RegistryState {
   readonly restoredFrom?: LogKey
   /** From a restore until the command `resume`. Meanwhile the mesh begins no work of the app by itself. */
   readonly isPaused?: true
+  /** Another mesh has taken over the archive of this one, which therefore takes no writes. */
+  readonly isSuperseded?: true
   readonly erasure: Erasure
   readonly access: Access
   /** No new log has fewer replicas, unless its class says so: copies.ts. */
@@ -566,6 +568,8 @@ export type Command =
   | { readonly kind: 'detach'; readonly boot: BootId }
   /** Sets {@link RegistryState.succeeds}. */
   | { readonly kind: 'succeed'; readonly timeline: string }
+  /** Sets or removes {@link RegistryState.isSuperseded}. */
+  | { readonly kind: 'superseded'; readonly isSuperseded: boolean }
   /** Ends the pause of a restored mesh. */
   | { readonly kind: 'resume' }
 

@@ -748,6 +748,7 @@ export class Runtime {
     this.#mesh.quota.onChange(() => {
       if (this.#closed) return
       this.#hosting.host.quotaChanged()
+      if (this.#mesh.registry) this.consumers.registryChanged()
       if (!this.#mesh.quota.isFull) this.#client.look()
     })
     this.#mesh.onSealed((journal) => {

@@ -12,8 +12,9 @@ export interface ArchiveOptions extends ArchiveAddress {
   /** How far back the mesh can be restored. The newest state is always kept. Default 7; fractions are allowed. */
   readonly retentionDays?: number
   /**
-   * A peer that would found a mesh, although the archive has one, restores its newest moment and takes the archive over. The
-   * mesh is then paused. Default false: it rejects with DATA_DIR_EMPTY. Never give it to a copy with the address of its origin.
+   * A peer that would found a mesh, although the archive has one, waits until that mesh has stopped, restores its newest
+   * moment and takes the archive over. Unless that stop was orderly, the mesh is then paused. Default false: it rejects with
+   * DATA_DIR_EMPTY. Never give it to a copy with the address of its origin.
    */
   readonly restore?: boolean
 }
@@ -67,8 +68,6 @@ export interface ArchiveStatus extends ArchiveReach {
   readonly manifest?: number | undefined
   /** While the first upload runs: the share of the blocks that it has sent, from 0 to 1. */
   readonly firstUpload?: number | undefined
-  /** The number of a timeline that another mesh has begun after this one's. The upload goes on, and a warning has advice. */
-  readonly laterTimeline?: number | undefined
   /** What the newest moment lacks. Left out if that is whole. */
   readonly lacks?: readonly Lack[] | undefined
   /** Why the upload does not get on, and what to do. */

@@ -99,6 +99,17 @@ export class OverloadedError extends MeshError {
 }
 
 /**
+ * Another mesh has taken over the archive of this one, so this one takes no writes: they would be lost. The method may
+ * have run, but its change is discarded. Reads work.
+ */
+export class ArchiveTakenOverError extends MeshError {
+  override name = 'ArchiveTakenOverError'
+  constructor(message: string) {
+    super('ARCHIVE_TAKEN_OVER', message, { executed: 'no' })
+  }
+}
+
+/**
  * A peer's disk has only its reserve left, so the mesh takes no new data. The method may have run, but its change is
  * discarded. Reads and deletions work, and the state ends by itself when there is room.
  */

@@ -1,5 +1,6 @@
 // Whether the mesh's data may grow (docs/adr/0068). Each peer measures its own disk (../peer/directory/reserve.ts), and
 // gossips a shortage. Nothing is stored, so the state ends by itself, also when the full peer is stopped.
+// A mesh that has lost its archive to another one has no room at all (../actors/archive/ownership.ts).
 //
 // - [one-full-disk-stops-growth] One full replica is enough. The others could commit without it, but it would fall behind
 //   for good, and the next loss would stop everything.
@@ -8,12 +9,15 @@ import type { PeerId } from '../../mesh/ids.ts'
 import { hasFullDisk, isLost } from '../../mesh/membership/facts.ts'
 import type { DiskLevel, Member, PeerDescription } from '../../mesh/membership/types.ts'
 import { isAmong, KEEPERS, type Role } from '../../mesh/registry/roles.ts'
-import { DiskFullError } from '../api/errors.ts'
+import { ArchiveTakenOverError, DiskFullError } from '../api/errors.ts'
 
 /** Gossip reaches all hosts within this time. They then agree on which work had begun before. */
 const SPREAD_MS = 1000
 /** What each host may take from the reserve for work that had begun: thousands of ordinary calls, but no import. */
 const ALLOWANCE_BYTES = 2 * 1024 * 1024
+
+export const SUPERSEDED =
+  'another mesh has taken over the archive, so this one takes no writes: they would be lost. If the other one is its successor, stop this one; "mesh backup" saves what it has. If this one is to go on, stop the other, and run "mesh archive take-over" here. To keep both, start this one with another archive or none'
 
 export class Quota {
   readonly #self: PeerId
@@ -22,6 +26,7 @@ export class Quota {
   #members: readonly Member[] = []
   #full: readonly Member[] = []
   #isShort = false
+  #isSuperseded = false
   #allowance = ALLOWANCE_BYTES
   #fullSince: number | undefined
 
@@ -34,12 +39,16 @@ export class Quota {
   get isShort(): boolean {
     return this.#isShort
   }
+  /** The mesh takes no new data, for either reason. */
   get isFull(): boolean {
-    return this.#full.length > 0
+    return this.#full.length > 0 || this.#isSuperseded
+  }
+  get isSuperseded(): boolean {
+    return this.#isSuperseded
   }
   /** The rest of a reserve is needed for deletions, and for the protocol. */
   get isExhausted(): boolean {
-    return this.#full.some(({ description }) => description.disk?.level === 'exhausted')
+    return this.#isSuperseded || this.#full.some(({ description }) => description.disk?.level === 'exhausted')
   }
   get hasAllowance(): boolean {
     return this.#allowance > 0 && !this.isExhausted
@@ -54,14 +63,21 @@ export class Quota {
     this.#allowance -= bytes
   }
 
-  error(): DiskFullError {
+  error(): DiskFullError | ArchiveTakenOverError {
+    if (this.#isSuperseded) return new ArchiveTakenOverError(SUPERSEDED)
     const names = this.#full.map(({ description }) => description.name).join(' and of ')
     return new DiskFullError(
       `the disk of ${names} is full, so the mesh takes no new data. Reads and deletions still work. Delete actors, free space or enlarge the disk, and call again`,
     )
   }
 
-  /** Called whenever {@link isFull} has changed. */
+  supersede(isSuperseded: boolean): void {
+    if (isSuperseded === this.#isSuperseded) return
+    this.#isSuperseded = isSuperseded
+    for (const listener of this.#listeners) listener()
+  }
+
+  /** Called whenever {@link isFull} or {@link isSuperseded} has changed. */
   onChange(listener: () => void): void {
     this.#listeners.push(listener)
   }

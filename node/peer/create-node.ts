@@ -404,6 +404,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
         (bytes) => driver.retained.free(bytes),
       ),
     )
+    if (joining.kind === 'return') await runtime.archiver.checkLease()
     await driver.start(network, description, runtime.capabilities)
     const over = new AbortController()
     const parts = { driver, logger, signal: over.signal }

@@ -25,6 +25,9 @@ class Notes extends Actor<{ all: string[] }> {
   add(note: string): void {
     this.state.all.push(note)
   }
+  addLater(note: string, delayMs: number): void {
+    this.schedule.after(delayMs, this.add, note)
+  }
   list(): readonly string[] {
     return [...this.state.all]
   }
@@ -141,16 +144,16 @@ test('[restored-peer-awaits-moment]: a single peer loses its disk again and agai
   for (const note of [undefined, 'a', undefined, 'b', 'c']) {
     const node = await start({ ...restoring(archive, { key }), services })
     const { paused, archive: status } = node.status()
-    expect(paused).toBe(services.mock.calls.length > 1)
-    if (paused) expect(status?.newest).toBeDefined()
+    const isRestored = services.mock.calls.length > 1
+    expect(paused).toBe(false)
+    if (isRestored) expect(status?.newest).toBeDefined()
     if (note) await notes(node).add(note)
     if (note) all.push(note)
     if (note) expect(await notes(node).list()).toEqual(all)
-    else if (!paused) await archived(node)
+    else if (!isRestored) await archived(node)
     await node[CLOSE]()
   }
   expect(services).toHaveBeenCalledTimes(5)
-  expect(logged.join()).toContain('It is paused')
 })
 
 test('nothing is founded if the restore fails, and the same directory serves once that is mended', async () => {
@@ -222,6 +225,7 @@ test('three identical peers found a mesh, restore it once, get three copies agai
 
   const nodes = await Promise.all([0, 1, 2].map((index) => peer(index, options)))
   for (const node of nodes) expect(await notes(node).list()).toEqual(['old'])
+  expect(nodes[0]!.status().paused).toBe(true)
   await vi.waitFor(() => expect(nodes[0]!.status().risks).toEqual([]), 30_000)
   const head = await vi.waitUntil(() => nodes[0]!.status().head, 30_000)
   const restorer = nodes.findIndex(({ peerId }) => peerId === head.peerId)
@@ -232,24 +236,53 @@ test('three identical peers found a mesh, restore it once, get three copies agai
   expect(logged.filter((line) => line.includes('so it restores'))).toHaveLength(1)
 })
 
-test('an origin that still runs says that a copy has taken over, and goes on in its own timeline', async () => {
-  const [archive, dataDir] = [tempDir(), tempDir()]
-  const origin = await start({ archive, dataDir })
-  await notes(origin).add('old')
-  await archived(origin)
-  await (await start(restoring(archive)))[CLOSE]()
-  const now = performance.now.bind(performance)
-  const later = vi.spyOn(performance, 'now').mockImplementation(() => now() + 60_000)
-  try {
-    await notes(origin).add('new')
-    await vi.waitFor(() => expect(logged.join()).toContain('another mesh has begun timeline 2'), 20_000)
-    expect(origin.status().archive).toMatchObject({ timeline: 1, laterTimeline: 2 })
-    await notes(origin).add('last')
-    await origin[CLOSE]()
-  } finally {
-    later.mockRestore()
+test('[founder-holds-lease]: of two new containers, one succeeds the old one when that leaves, with every call and alarm', async () => {
+  const options = restoring(join(tempDir(), 'archive'))
+  const old = await start(options)
+  await archived(old)
+  const starts = [start(options), start(options)]
+  await vi.waitFor(
+    () => expect(logged.filter((line) => line.includes('ARCHIVE_IN_USE'))).toHaveLength(2),
+    20_000,
+  )
+  await expect(restoreMesh(options.archive, tempDir(), { takeOver: true })).rejects.toThrow('still running')
+  await restoreMesh(options.archive, tempDir())
+  await notes(old).add('last')
+  await notes(old).addLater('alarm', 1500)
+  await old.leave()
+  const next = await Promise.race(starts)
+  expect(next.status().paused).toBe(false)
+  await vi.waitFor(async () => expect(await notes(next).list()).toEqual(['last', 'alarm']), 20_000)
+  await notes(next).add('next')
+  await next.leave()
+  const last = (await Promise.all(starts)).find((node) => node !== next)!
+  expect(await notes(last).list()).toEqual(['last', 'alarm', 'next'])
+})
+
+test('a server that returns with its volume after a successor takes no write, and each piece of advice works', async () => {
+  const dataDir = tempDir()
+  const archive = await filled({}, { dataDir })
+  const successor = await start(restoring(archive))
+  await notes(successor).add('of the successor')
+  const refused = async (): Promise<MeshNode> => {
+    const node = await start({ archive, dataDir })
+    await expect(notes(node).add('refused')).rejects.toMatchObject({ code: 'ARCHIVE_TAKEN_OVER' })
+    expect(node.status().archive?.problem).toContain('mesh archive take-over')
+    return node
   }
-  await expect(start(restoring(archive))).rejects.toThrow('two meshes have used this address')
-  for (const name of ['2', 'timelines/2']) rmSync(join(archive, name), { recursive: true })
-  expect(await notes(await start(restoring(archive))).list()).toEqual(['old', 'new', 'last'])
+  const first = await refused()
+  await first.backup(join(tempDir(), 'backup'))
+  await expect(first.takeOverArchive()).rejects.toThrow('still running')
+  await first.leave()
+  await successor.leave()
+  const alone = await start({ dataDir })
+  await notes(alone).add('alone')
+  await alone.leave()
+  // The timeline of the first mesh has expired.
+  for (const name of ['1', 'timelines/1']) rmSync(join(archive, name), { recursive: true })
+  const second = await refused()
+  await second.takeOverArchive()
+  await notes(second).add('again')
+  await second.leave()
+  expect(await notes(await start(restoring(archive))).list()).toEqual(['old', 'alone', 'again'])
 })

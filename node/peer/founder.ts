@@ -2,8 +2,8 @@
 // A new mesh would greet every customer as a stranger, although the archive has them all. So the founder looks there first,
 // and refuses to start, or restores the mesh if its options allow that.
 //
-//     alone          looks ──▶ restores into its store ─────────────────▶ writes the pointer ──▶ starts again
-//     with `expect`  wins the vote ──▶ looks ──▶ restores ──▶ wins again ──▶ writes the pointer ──▶ starts again
+//     alone                            looks ──▶ gets the lease ──▶ restores ─────────────────▶ writes the pointer ──▶ starts again
+//     with `expect`  wins the vote ──▶ looks ──▶ gets the lease ──▶ restores ──▶ wins again ──▶ writes the pointer ──▶ starts again
 //
 // The mesh exists from the pointer on. Whoever is killed before that has founded nothing (mesh/founding.ts).
 //
@@ -22,12 +22,13 @@ import { idOf, type Timeline, Timelines } from '../../checkpoint/archive/timelin
 import type { FoundingStage } from '../../mesh/founding.ts'
 import { ArchiveReader, reachOf, readSource, userErrorOf } from '../actors/archive/archive-reader.ts'
 import type { Archiver } from '../actors/archive/archiver.ts'
+import { asFounder, type Claim, LEASE_MS } from '../actors/archive/lease.ts'
 import { lacksText, type Progress } from '../api/archive.ts'
 import { DataDirectoryError, MeshUnavailableError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import type { NodeOptions } from '../api/node.ts'
 import type { MeshDriver } from '../driver/driver.ts'
-import { until } from '../ports/real-world.ts'
+import { realClock, until } from '../ports/real-world.ts'
 import type { CheckedArchive } from './archive-option.ts'
 import type { DataDirectory } from './directory/data-directory.ts'
 import { asRestore } from './directory/own-store.ts'
@@ -38,6 +39,8 @@ import { quote } from './shell-quote.ts'
 const LOOK_MS = 10_000
 const LOOK_AGAIN_MS = 500
 const REPORT_EVERY_MS = 5000
+/** How long a founder waits for a running mesh to stop: longer than platforms let two containers overlap. */
+const OVERLAP_MS = 300_000
 
 export interface FounderParts {
   readonly options: NodeOptions
@@ -58,20 +61,50 @@ class NoFounder extends Error {}
  * driver has stopped, and the peer has to start again.
  */
 export async function foundOrRestore(parts: FounderParts): Promise<boolean> {
-  const { archive, directory, driver, logger } = parts
+  const { archive, options, driver, logger } = parts
   try {
     await reach('chosen', parts)
-    const { hasMoment = false, last } = archive ? await look(archive, parts) : {}
-    if (hasMoment && !archive!.restore) throw filledArchive(archive!, parts) // [no-empty-mesh-beside-archive]
-    if (hasMoment) await restore(archive!, parts)
-    if (hasMoment) return true
-    if (directory.wasRestoring) throw interrupted(directory.path)
-    if (last) logger.warn(`the first upload to ${archive!.url} has never ended, so a new mesh begins there`)
-    await winAgain(parts)
-    driver.found(last && idOf(last))
+    if (archive === undefined) return await foundEmpty(parts)
+    const lookOrRefuse = async (): Promise<Seen> => {
+      const seen = await look(archive, parts)
+      if (seen.hasMoment && !archive.restore) throw filledArchive(archive, parts) // [no-empty-mesh-beside-archive]
+      return seen
+    }
+    const first = await lookOrRefuse()
+    let reportedAt = Number.NEGATIVE_INFINITY
+    const onWait = (): void => {
+      goOn(parts)
+      if (performance.now() - reportedAt < 3 * LEASE_MS) return
+      reportedAt = performance.now()
+      logger.warn(
+        { code: 'ARCHIVE_IN_USE' },
+        `another mesh has the lease of the archive ${archive.url}. This peer starts when that mesh has stopped, or has been silent for ${LEASE_MS / 1000} s. A platform has to stop the old server without waiting for this one to be healthy`,
+      )
+    }
+    const waiting = { patienceMs: options.joinTimeoutMs ?? OVERLAP_MS, onWait }
+    const { retentionMs: _, cipher: __, ...source } = archive
+    return await readSource(source, first.hasMoment ? 'restored' : 'used', (objects, key) =>
+      asFounder({ objects, key, clock: realClock, self: driver.self, ...waiting }, async (claim) => {
+        const { hasMoment, last } = first.hasMoment ? first : await lookOrRefuse() // [founder-holds-lease]
+        if (!hasMoment) return foundEmpty(parts, claim, last)
+        await restore(archive, objects, claim, parts)
+        return true
+      }),
+    )
   } catch (error) {
     if (!isOver(parts)) throw error
+    return false
   }
+}
+
+async function foundEmpty(parts: FounderParts, claim?: Claim, last?: Timeline): Promise<false> {
+  const { archive, directory, driver, logger } = parts
+  if (directory.wasRestoring) throw interrupted(directory.path)
+  if (last) logger.warn(`the first upload to ${archive!.url} has never ended, so a new mesh begins there`)
+  await winAgain(parts)
+  await claim?.confirm()
+  goOn(parts)
+  driver.found(last && idOf(last))
   return false
 }
 
@@ -144,7 +177,12 @@ async function seenIn(objects: ObjectStore, key: Cipher | undefined): Promise<Se
   return { hasMoment: false, last: all.at(-1) }
 }
 
-async function restore(archive: CheckedArchive, parts: FounderParts): Promise<void> {
+async function restore(
+  archive: CheckedArchive,
+  objects: ObjectStore,
+  claim: Claim,
+  parts: FounderParts,
+): Promise<void> {
   const { directory, driver, logger } = parts
   logger.warn(`this peer has no mesh, so it restores the newest moment of ${archive.url}`)
   let reportedAt = performance.now()
@@ -156,24 +194,27 @@ async function restore(archive: CheckedArchive, parts: FounderParts): Promise<vo
   }
   const beforeFounding = async (): Promise<void> => {
     await winAgain(parts)
+    await claim.confirm()
     goOn(parts)
     driver.stop() // It must not take the pointer of another mesh now.
   }
-  const { retentionMs: _, cipher: __, ...source } = archive
+  const { isComplete } = claim
   const { at, actors, lacks } = await asRestore(directory.path, () =>
-    readSource(source, 'restored', (objects, key) =>
-      fill(directory.store, objects, {
-        self: driver.self,
-        key,
-        takeOver: true,
-        onProgress,
-        beforeFounding,
-      }),
-    ),
+    fill(directory.store, objects, {
+      self: driver.self,
+      key: archive.cipher,
+      takeOver: true,
+      isComplete,
+      onProgress,
+      beforeFounding,
+    }),
   )
+  const outlook = isComplete
+    ? 'Its predecessor has stopped in order, so it goes on where that has ended'
+    : 'Its predecessor has not stopped in order, so the last seconds may be missing. It is paused: no alarm, job, workflow or consumer runs until "mesh resume"'
   logger.warn(
     { code: 'RESTORED' },
-    `the mesh is restored with ${actors} actors, as of ${new Date(at).toISOString()}. It is paused: no alarm, job, workflow or consumer runs until "mesh resume"`,
+    `the mesh is restored with ${actors} actors, as of ${new Date(at).toISOString()}. ${outlook}`,
   )
   if (lacks) logger.warn({ code: 'ARCHIVE_LACKS' }, `the restored mesh lacks ${lacksText(lacks)}`)
 }

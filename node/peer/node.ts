@@ -195,7 +195,7 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
     this.#unwatchLoop()
     metrics.stop()
     await Promise.all([runtime.finish(reason), driver.announceStop()])
-    await runtime.archiver.flush()
+    await runtime.archiver.finish()
     const { address, newest, problem } = runtime.archiver.status ?? {}
     if (problem !== undefined && newest !== undefined)
       driver.warning(

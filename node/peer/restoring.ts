@@ -14,6 +14,7 @@ import { lockDirectory } from '../../checkpoint/store/directory.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { JournalEntry } from '../../mesh/registry/types.ts'
 import { ArchiveReader, readSource, timeOption, Unrestorable } from '../actors/archive/archive-reader.ts'
+import { asFounder, type Claim } from '../actors/archive/lease.ts'
 import { lengthOf } from '../actors/archive/moment.ts'
 import type { Blocks } from '../actors/archive/terms.ts'
 import { verifyObjects } from '../actors/archive/verification.ts'
@@ -24,7 +25,7 @@ import type { RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/node.
 import { checkNames } from '../api/option-names.ts'
 import { refuseOtherFormat } from '../driver/other-format.ts'
 import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../net/transport/index.ts'
-import { realRandom } from '../ports/real-world.ts'
+import { realClock, realRandom } from '../ports/real-world.ts'
 import {
   asRestore,
   hasBegun,
@@ -111,7 +112,9 @@ async function empty(path: string): Promise<void> {
   await rmdir(storeIn(path)) // Windows may keep the name of the lock until it is closed.
 }
 
-export interface Filling extends Omit<RestoreOptions, 'at'>, Pick<Restored, 'self' | 'beforeFounding'> {
+export interface Filling
+  extends Omit<RestoreOptions, 'at'>,
+    Pick<Restored, 'self' | 'beforeFounding' | 'isComplete'> {
   readonly key: Cipher | undefined
   readonly at?: number | undefined
 }
@@ -124,13 +127,22 @@ async function beginMesh(
 ): Promise<RestoreOutcome> {
   const identity = await loadIdentity(join(path, IDENTITY_FILE))
   const peerFile = new PeerFile(path, identity, undefined)
-  const beforeFounding = async (): Promise<void> => {
+  const beforeFounding = async (claim?: Claim): Promise<void> => {
+    await claim?.confirm()
     await peerFile.save(undefined) // Without it, an identity and a secret would pass for those of a member.
     // A refused start has left the secret that it was given, and will be given it again.
     const secret = join(path, 'mesh.secret')
     if (!existsSync(secret)) await writeSecretFile(secret, createSecret())
   }
-  const restored = await fill(store, objects, { ...filling, self: peerIdOf(identity), beforeFounding })
+  const [self, { key, takeOver }] = [peerIdOf(identity), filling]
+  const restore = (claim?: Claim) =>
+    fill(store, objects, { ...filling, self, beforeFounding: () => beforeFounding(claim) })
+  // `fill` refuses a backup file and an address without an archive, and neither must get a lease.
+  const needsLease =
+    takeOver && !(objects instanceof BackupFile) && (await new Timelines(objects, key).numbers()).length > 0
+  const restored = await (needsLease
+    ? asFounder({ objects, key, clock: realClock, self }, restore)
+    : restore())
   await peerFile.save({ id: restored.meshId, addresses: [] }) // [lost-store-never-founds]
   return restored
 }
@@ -139,7 +151,7 @@ async function beginMesh(
 export async function fill(
   store: LogStore,
   objects: ObjectStore,
-  { self, key, at, timeline, takeOver, onProgress, beforeFounding }: Filling,
+  { self, key, at, timeline, takeOver, onProgress, beforeFounding, isComplete }: Filling,
 ): Promise<RestoreOutcome> {
   const isFile = objects instanceof BackupFile
   if (isFile && (takeOver || timeline !== undefined))
@@ -173,6 +185,7 @@ export async function fill(
     moment,
     blocksOf,
     succeeds,
+    isComplete,
     beforeFounding,
     randomId: realRandom.id(),
   })

@@ -69,6 +69,8 @@ async function record(job: Job, parts: Parts, signal: AbortSignal): Promise<void
   const { method, actor } = job.frame
   const { force, keepName } = optionsOfAdminCall(job.frame)
   const { now, living } = log
+  const { quota } = parts.services.mesh
+  if (quota.isSuperseded) throw quota.error() // [superseded-mesh-takes-no-writes]
   if (isTaken(now) && (method === DELETE || (method === RESTART && force && living !== undefined))) {
     const action = method === RESTART ? 'kill' : keepName ? 'stop' : 'delete'
     await parts.services.reports.audit(action, job.frame) // [audit-before-record]

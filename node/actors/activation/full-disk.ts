@@ -35,7 +35,8 @@ export function permitFor(frame: CallFrame, quota: Quota): Permit {
   // A deletion waits for its last sends, and a read for the calls of `onActivate`.
   if ((isLastSend || chain.length > 0) && !quota.isExhausted) return 'any'
   // The sends of the app are calls without a time limit.
-  return isSend(id) || leftMs > NO_LIMIT_MS / 2 ? 'wait' : 'shrink' // [promised-work-awaits-room]
+  if (isSend(id) || leftMs > NO_LIMIT_MS / 2) return 'wait' // [promised-work-awaits-room]
+  return quota.isSuperseded ? 'no change' : 'shrink' // [superseded-mesh-takes-no-writes]
 }
 
 export const mayGrow = (permit: Permit): boolean => permit === 'any' || permit === 'finish'

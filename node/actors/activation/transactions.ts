@@ -10,7 +10,12 @@ import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { placeOf } from '../../../checkpoint/records/key-table.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { lockTaken } from '../../api/channels.ts'
-import { ActorUnavailableError, CallCancelledError, DiskFullError } from '../../api/errors.ts'
+import {
+  ActorUnavailableError,
+  ArchiveTakenOverError,
+  CallCancelledError,
+  DiskFullError,
+} from '../../api/errors.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { Recent } from '../call/cancellation.ts'
 import { seedOf } from '../call/keys.ts'
@@ -209,7 +214,8 @@ export class Transactions {
       // [outage-uses-no-attempt]
       const isOutage = failure.error instanceof ActorUnavailableError && isPatient()
       const final = isOutage ? undefined : transaction.verdict(failure)
-      if (final?.error instanceof DiskFullError) return jobs.answer(job, diskFullAnswer(services.mesh.quota))
+      if (final?.error instanceof DiskFullError || final?.error instanceof ArchiveTakenOverError)
+        return jobs.answer(job, diskFullAnswer(services.mesh.quota))
       if (final !== undefined) return execution.conclude(job, { error: frameOf(final.error) })
       job.isRetrying = true
       await transaction.retry(failure, ({ waits }) => Object.assign(job, { waits }))

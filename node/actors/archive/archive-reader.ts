@@ -1,7 +1,7 @@
 // Reads an archive or a backup file, without a mesh: chooses the timeline, and finds a moment in it.
 //
-// - [restore-never-guesses] If the newest state may be in a manifest that cannot be read, or in either of two timelines,
-//   the reader refuses, and says how to choose.
+// - [restore-never-guesses] If the newest state may be in a manifest that cannot be read, the reader refuses,
+//   and says how to choose.
 
 import { stat } from 'node:fs/promises'
 import { isDate } from 'node:util/types'
@@ -167,15 +167,7 @@ export class ArchiveReader {
       throw new Unrestorable(error.message, 'Put it back, or choose a timeline by its number (--timeline)')
     })
     if (all.length === 0) throw new Unrestorable(...NOTHING_THERE)
-    const chosen = await ArchiveReader.#choose(timelines, all, at)
-    const { number } = chosen.timeline!
-    for (const each of all)
-      if (each.number < number && !(await timelines.hasEnded(each, chosen.timeline!)))
-        throw new Unrestorable(
-          `timeline ${each.number} was still written after timeline ${number} had begun, so two meshes have used this address`,
-          await choiceOf(timelines, all),
-        ) // [restore-never-guesses]
-    return chosen
+    return ArchiveReader.#choose(timelines, all, at)
   }
 
   static async #choose(timelines: Timelines, all: readonly Timeline[], at: number): Promise<ArchiveReader> {

@@ -53,7 +53,7 @@ async function start(options: Partial<NodeOptions>): Promise<MeshNode> {
 const notes = (node: MeshNode) => node.actor(Notes, 'ada')
 const objectsIn = (archive: string): readonly string[] =>
   (readdirSync(archive, { recursive: true }) as string[])
-    .filter((name) => statSync(join(archive, name)).isFile())
+    .filter((name) => !name.includes('leases/') && statSync(join(archive, name)).isFile())
     .sort()
 const archived = (node: MeshNode, time = Date.now()) =>
   vi.waitFor(() => expect(node.status().archive?.newest).toBeGreaterThan(time), 20_000)
@@ -291,7 +291,7 @@ test('[own-timeline-only]: a restored mesh writes nothing at the address of its 
   expect(await notes(copy).list()).toEqual(['good'])
 })
 
-test('the timeline of a predecessor expires, unless its mesh lives on, and then a restore asks which one is meant', async () => {
+test('the timeline of a predecessor can be chosen by its number, until it expires', async () => {
   const archive = tempDir()
   const successor = async (retentionDays: number): Promise<MeshNode> => {
     const dataDir = tempDir()
@@ -302,21 +302,12 @@ test('the timeline of a predecessor expires, unless its mesh lives on, and then 
   }
   await filled(archive)
   const second = await successor(1 / 86_400)
-  await vi.waitFor(() => expect(readdirSync(archive).sort()).toEqual(['2', 'timelines']), 20_000)
-  const third = await successor(7)
-  await notes(second).add('still here')
-  await archived(second)
-  await expect(restoreMesh(archive, tempDir())).rejects.toThrow('two meshes have used this address')
-  expect(await restoredNotes(archive, { timeline: 2 })).toEqual(['good', 'bad', 'still here'])
-  await expect(restoredNotes(archive, { timeline: 9 })).rejects.toThrow(
-    /no timeline 9.*: 2 \(mesh .* to .*, 3 \(/,
-  )
-
-  await third[CLOSE]()
-  await second.takeOverArchive()
-  await vi.waitFor(() => expect(second.status().archive?.timeline).toBe(4), 20_000)
-  await archived(second)
-  expect(await restoredNotes(archive)).toEqual(['good', 'bad', 'still here'])
+  await vi.waitFor(() => expect(readdirSync(archive).sort()).toEqual(['2', 'leases', 'timelines']), 20_000)
+  await expect(restoredNotes(archive, { timeline: 9 })).rejects.toThrow(/no timeline 9.*: 2 \(mesh .* to /)
+  await notes(second).add('second')
+  await second[CLOSE]()
+  await notes(await successor(7)).add('third')
+  expect(await restoredNotes(archive, { timeline: 2 })).toEqual(['good', 'bad', 'second'])
 })
 
 test.each([

@@ -11,19 +11,23 @@ import { OtherFormat } from '../../../checkpoint/format.ts'
 import { anything, count, list, number, object, optional, text } from '../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { compareIds, type LogKey } from '../../../mesh/ids.ts'
+import { majority } from '../../../mesh/quorum.ts'
 import { roleIn } from '../../../mesh/registry/access.ts'
 import { HOSTS, isAmong } from '../../../mesh/registry/roles.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { ArchiveGap, ArchiveStatus, ArchiveVerified, Lack, Progress } from '../../api/archive.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
-import { requestType } from '../../driver/mesh-handle.ts'
+import { type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
+import { SUPERSEDED } from '../../driver/quota.ts'
 import { checkHost } from '../../driver/rights.ts'
-import { Signal, sleep } from '../../ports/timing.ts'
+import { pollUntil, Signal, sleep, within } from '../../ports/timing.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import type { ArchivedJournals } from '../storage/read/journal-copies.ts'
 import { checkNobodyHasKey } from './archive-key.ts'
 import { ArchiveReader, reachOf, userErrorOf } from './archive-reader.ts'
+import { RENEW_MS } from './lease.ts'
+import { Ownership } from './ownership.ts'
 import { ForeignArchive, Overtaken, TimelineWriter } from './timeline-writer.ts'
 import { verifyObjects } from './verification.ts'
 import { serveWatermarks, takeWatermark } from './watermark.ts'
@@ -38,6 +42,8 @@ const REFUSED_MS = 60_000
 const FLUSH_MS = 3000
 /** After rounds have been held up for so long, they pass silent writers and journals that are out of reach. Within FLUSH_MS. */
 const PASS_AFTER_MS = 1500
+/** The same for the last host of a mesh, whose disk may end with it. */
+const LAST_FLUSH_MS = 15_000
 const GAPS_TOLD = 10
 
 const status = object<ArchiveStatus>({
@@ -50,7 +56,6 @@ const status = object<ArchiveStatus>({
   gaps: list(object<ArchiveGap>({ from: count, to: count, why: text() })),
   bytes: count,
   firstUpload: optional(number),
-  laterTimeline: optional(count),
   lacks: optional(list(object<Lack>({ type: text(), wholeAt: optional(count) }))),
   problem: optional(text()),
 })
@@ -87,12 +92,23 @@ export const archiverOf = (registry: RegistryState): PeerEntry | undefined =>
         compareIds(a.peer, b.peer),
     )[0]
 
+/** No other peer can change an actor, and the registry has the quorum that a last round needs. */
+function isLastHost({ registry, pointer, self }: MeshHandle): boolean {
+  const live = hostsAndKeepers(registry!)
+  const present = pointer!.replicas.filter(({ peer }) => live.some((each) => each.peer === peer))
+  return (
+    present.length >= majority(pointer!.replicas.length) &&
+    live.every(({ peer, canHost }) => peer === self || !canHost)
+  )
+}
+
 export class Archiver {
   /** Undefined until an archiver has reported. It stays when there is none any more. */
   status: ArchiveStatus | undefined
   readonly #parts: RuntimeParts
   readonly #archive: ArchiveInit | undefined
   readonly #wake: Signal
+  readonly #ownership: Ownership
   #writer: TimelineWriter | undefined
   /** {@link RegistryState.succeeds} when the writer was opened. */
   #succeeds: string | undefined
@@ -100,6 +116,7 @@ export class Archiver {
   #toldAt = Number.NEGATIVE_INFINITY
   /** Since when each round has had to wait for a journal, or to pass one. */
   #heldUpSince: number | undefined
+  #heardAt = Number.NEGATIVE_INFINITY
   /** They wait for a round that begins after their request. */
   #waiting: (() => void)[] = []
   #repair: readonly LogKey[] | undefined
@@ -109,6 +126,15 @@ export class Archiver {
     this.#parts = parts
     this.#archive = archive
     this.#wake = new Signal(clock)
+    this.#ownership = new Ownership({
+      ...parts,
+      objects: archive?.objects,
+      key: () => this.key(),
+      isArchiver: () => this.#isArchiver,
+      isArchiverWell: () => clock.now() - this.#heardAt < RENEW_MS && this.status?.problem === undefined,
+      hasLaterTimeline: () => this.#writer && this.#writer.later !== undefined,
+      gained: () => this.#wake.raise(),
+    })
     serveWatermarks(parts)
     mesh.answer(ARCHIVED, (told) => this.#hear(told))
     mesh.answer(ARCHIVE_NOW, async ({ repair }) => {
@@ -129,9 +155,10 @@ export class Archiver {
 
   /** {@link status}, or until the first report what this peer knows by itself. */
   get shown(): ArchiveStatus | undefined {
-    const { registry } = this.#parts.mesh
+    const { registry, quota } = this.#parts.mesh
     const [address, archiver] = [this.address, registry && archiverOf(registry)?.peer]
-    return this.status ?? (address ? { address, archiver, gaps: [], bytes: 0 } : undefined)
+    const known = this.status ?? (address ? { address, archiver, gaps: [], bytes: 0 } : undefined)
+    return known && quota.isSuperseded ? { ...known, problem: SUPERSEDED } : known
   }
 
   /** That of this peer's option, without credentials. */
@@ -147,12 +174,43 @@ export class Archiver {
   }
 
   registryChanged(): void {
+    this.#ownership.follow()
     if (!this.#isRunning && this.#isArchiver) void outside(() => this.#run())
   }
 
   stop(): void {
     this.#wake.raise()
+    this.#ownership.stop()
     void this.#archive?.objects.close()
+  }
+
+  /**
+   * For a peer that returns to its mesh, before it runs any actor: the mesh may have got a successor meanwhile. Waits for
+   * the store for a few seconds at most, and never rejects.
+   */
+  async checkLease(): Promise<void> {
+    if (this.isSet) await within(this.#parts.clock, this.#ownership.renew(), FLUSH_MS, false).catch(() => {})
+  }
+
+  /**
+   * The {@link flush} of a peer whose actors have ended. The last host of a mesh then gives the lease back, so that a
+   * successor need neither wait nor pause. Never rejects.
+   */
+  async finish(): Promise<void> {
+    const { mesh, clock } = this.#parts
+    const isLast = (): boolean => this.#isArchiver && isLastHost(mesh)
+    if (!isLast()) return this.flush()
+    const stamp = mesh.stamps.pass()
+    const isUploaded = (): boolean => (this.#writer?.restorable.at(-1)?.to?.stamp ?? -1) >= stamp
+    const until = clock.now() + (this.status?.problem === undefined ? LAST_FLUSH_MS : FLUSH_MS)
+    for (;;) {
+      await this.#askForRound({}, until - clock.now()).catch(() => {})
+      if (isUploaded()) break
+      if (this.status?.timeline === undefined || !isLast() || clock.now() + SOON_MS >= until) return
+      await sleep(clock, SOON_MS)
+    }
+    if (isLast() && !mesh.quota.isSuperseded && this.#writer?.lacks.length === 0)
+      await within(clock, this.#ownership.release(), FLUSH_MS, undefined).catch(() => {})
   }
 
   /** Resolves when all that was answered so far is uploaded, or after a few seconds. Never rejects. */
@@ -207,20 +265,25 @@ export class Archiver {
     return verified
   }
 
-  /** Lets this mesh begin a timeline after the newest one at its address. */
+  /** Lets this mesh begin a timeline after the newest one at its address. Rejects while another mesh renews the lease. */
   async takeOver(): Promise<void> {
-    const { mesh } = this.#parts
+    const { mesh, clock, closed } = this.#parts
     const { objects } = this.#required('taking the archive over')
-    const last = await this.#timelines.all().then(
-      (all) => all.at(-1),
-      (error: unknown) => Promise.reject(userErrorOf(objects.address, 'taken over', error)),
+    const acquire = async () => {
+      await this.#timelines.all() // [one-key-per-address]
+      await this.#ownership.acquire()
+      return (await this.#timelines.all()).at(-1)
+    }
+    const last = await acquire().catch((error: unknown) =>
+      Promise.reject(userErrorOf(objects.address, 'taken over', error)),
     )
     const isOwn =
       last === undefined || (last.number === this.status?.timeline && last.meshId === mesh.registry?.meshId)
-    if (isOwn) return
-    const result = await mesh.command({ kind: 'succeed', timeline: idOf(last) })
-    if (!result.ok) throw new BadInputError(`the archive was not taken over: ${result.detail}`)
+    const result = isOwn ? undefined : await mesh.command({ kind: 'succeed', timeline: idOf(last) })
+    if (result?.ok === false) throw new BadInputError(`the archive was not taken over: ${result.detail}`)
+    await this.#ownership.renew().catch(() => {})
     await this.#askForRound({}, FLUSH_MS).catch(() => {})
+    await pollUntil(clock, () => !mesh.quota.isSuperseded, 2 * RENEW_MS, closed)
   }
 
   #required(what: string): ArchiveInit {
@@ -248,6 +311,7 @@ export class Archiver {
   #hear(told: ArchiveStatus): void {
     const known = told.timeline === undefined && told.address === this.status?.address ? this.status : told
     this.status = { ...known, archiver: told.archiver, problem: told.problem }
+    this.#heardAt = this.#parts.clock.now()
   }
 
   async #run(): Promise<void> {
@@ -258,6 +322,7 @@ export class Archiver {
       const since = clock.now()
       waiting = [...waiting, ...this.#waiting.splice(0)]
       const outcome = await this.#round(attempt)
+      if (!this.#parts.closed()) this.#ownership.follow()
       attempt = outcome === 'again' ? attempt + 1 : 1
       const isSoon = outcome === 'again' && attempt * SOON_MS <= ROUND_MS
       if (!isSoon) for (const answer of waiting.splice(0)) answer()
@@ -317,6 +382,7 @@ export class Archiver {
       timelines: this.#timelines,
       retentionMs,
       goOn,
+      renewLease: () => this.#ownership.renew(),
     })
     return this.#writer
   }
@@ -333,7 +399,6 @@ export class Archiver {
       bytes: 0,
       ...known,
       ...(known && known.newest === undefined && { firstUpload: writer.progress }),
-      laterTimeline: writer?.later,
       ...(writer?.lacks.length && { lacks: writer.lacks }),
       problem,
     })

@@ -98,6 +98,8 @@ export interface TimelineWriterInit extends RuntimeParts {
   readonly retentionMs: number
   /** A long round has made progress. Throws if this peer is not the archiver any more. */
   readonly goOn: () => void
+  /** Resolves with whether this mesh has the lease of the archive. */
+  readonly renewLease: () => Promise<boolean>
 }
 
 export class TimelineWriter {
@@ -105,10 +107,10 @@ export class TimelineWriter {
   readonly catalog: Catalog
   /** Those of the last round that has ended. At rest, they grow without a manifest. */
   restorable: readonly Span[]
+  /** The number of a timeline that another mesh has begun since. What this writer adds is only for a person to salvage. */
+  readonly later: number | undefined
   /** What the newest of those moments lacks. */
   lacks: readonly Lack[] = []
-  /** The number of a timeline that another mesh has begun since, as of the last check. */
-  later: number | undefined
   readonly #init: TimelineWriterInit
   readonly #boot: BootId
   /** As the next manifest will say. */
@@ -144,6 +146,7 @@ export class TimelineWriter {
     const all = await timelines.all()
     const last = all.at(-1)
     const begin = async (): Promise<TimelineWriter> => {
+      if (!(await init.renewLease())) throw new ForeignArchive('another mesh') // [own-timeline-only]
       const begun = await timelines.begin(all, { meshId, at: Math.round(clock.wall()) })
       if (begun === undefined) throw new Overtaken()
       return new TimelineWriter(
@@ -498,7 +501,8 @@ export class TimelineWriter {
     const [base] = this.catalog.chain
     if (!this.catalog.chain.every((n) => present.has(n))) this.catalog.beginAnew()
     const numbers = await timelines.numbers()
-    this.later = numbers.find((number) => number > this.timeline.number)
+    if (this.later === undefined && numbers.some((number) => number > this.timeline.number))
+      throw new Overtaken()
     if (!numbers.includes(this.timeline.number)) {
       // If the first manifests are gone too, all was deleted, and only what has been written since is left.
       if (!present.has(base ?? 0)) await timelines.remove(this.timeline)
@@ -530,7 +534,6 @@ export class TimelineWriter {
       ({ number, at }) => number <= this.timeline.number && at <= now - retentionMs,
     )
     for (const former of old.slice(0, -1)) {
-      if (!(await timelines.hasEnded(former, old.at(-1)!))) continue
       await timelines.remove(former)
       this.#all = this.#all.filter((each) => each !== former)
     }

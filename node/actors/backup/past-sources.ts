@@ -116,9 +116,10 @@ export class PastSources {
     ]
     const choose = 'Choose another time, or a backup as the source'
     // Only a person knows whether their mesh had the same actors.
-    const former = archive?.timeline?.after.length
-      ? `. For the timelines of former meshes, give ${archive.catalog.store.objects.address} as the source (--source)`
-      : ''
+    const former =
+      (archive?.timeline?.number ?? 0) > 1
+        ? `. For the timelines of former meshes, give ${archive!.catalog.store.objects.address} as the source (--source)`
+        : ''
     return new Unrestorable(why, `${reach.join(', and ')}. ${choose}${former}`)
   }
 }

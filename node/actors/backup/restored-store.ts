@@ -27,6 +27,8 @@ export interface Restored {
   blocksOf(journal: JournalEntry): Blocks
   /** See RegistryState. */
   readonly succeeds?: string | undefined
+  /** See Restoration. */
+  readonly isComplete?: boolean | undefined
   readonly randomId: string
   /** The store has all journals, but is in no mesh yet. If this rejects, it gives them up again. */
   readonly beforeFounding?: (() => Promise<void>) | undefined
@@ -34,8 +36,9 @@ export interface Restored {
 
 export async function foundRestoredMesh(
   store: LogStore,
-  { self, moment: { at, registry: table, lacks }, blocksOf, succeeds, randomId, beforeFounding }: Restored,
+  { self, moment, blocksOf, succeeds, isComplete, randomId, beforeFounding }: Restored,
 ): Promise<RestoreOutcome> {
+  const { at, registry: table, lacks } = moment
   // The owners have counted the actors of cold segments already.
   async function* counted(journal: JournalEntry): Blocks {
     let blockNumber = 0
@@ -60,7 +63,7 @@ export async function foundRestoredMesh(
   }
   const key = await store.createLog()
   const replica = { peer: self, store: store.hardState.storeId }
-  restoreRegistry(table, { meshId: key, replica, logs: imported, succeeds })
+  restoreRegistry(table, { meshId: key, replica, logs: imported, succeeds, isComplete })
   const term = firstOf(table.lostOrdinals.length)
   const hardState = (log: LogKey, logClass: LogHardState['class'], ordinal: number): LogHardState => ({
     key: log,

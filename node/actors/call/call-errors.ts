@@ -5,6 +5,7 @@ import {
   ActorDiedError,
   ActorError,
   ActorUnavailableError,
+  ArchiveTakenOverError,
   CallCancelledError,
   CallTimeoutError,
   DiskFullError,
@@ -145,7 +146,7 @@ export function passedOn(thrown: unknown, actor: ActorKey, method: string): unkn
   if (!isA(thrown, MeshError) || thrown.actor === undefined || thrown.actor === actor) return thrown
   if (thrown instanceof ActorError || thrown instanceof ReentrantCallError) return thrown
   if (thrown instanceof TakenError) return thrown // It is about a value, whichever actor was to get it.
-  if (thrown instanceof DiskFullError) return thrown // It is about the whole mesh.
+  if (thrown instanceof DiskFullError || thrown instanceof ArchiveTakenOverError) return thrown // It is about the whole mesh.
   if (thrown instanceof TransactionLimitError) return thrown
   const message = `${actor}.${method} failed because its own call failed: ${thrown.message}`
   const { stack = '' } = thrown

@@ -731,7 +731,9 @@ export class OutgoingCall implements Waiting, Listener {
   /** [refusal-covers-one-frame] */
   async #refused(error: ErrorFrame): Promise<void> {
     const { clock, makeRef } = this.#services
-    const isForLoad = ['OVERLOADED', 'MAILBOX_FULL', 'DISK_FULL'].includes(error.code ?? '')
+    const isForLoad = ['OVERLOADED', 'MAILBOX_FULL', 'DISK_FULL', 'ARCHIVE_TAKEN_OVER'].includes(
+      error.code ?? '',
+    )
     let { executed } = error
     if (this.#sent?.frames !== 1) executed = isForLoad ? 'unknown' : executed
     else if (this.#attempts === 1 && !this.#mayBeRepeat) executed = 'no'

@@ -120,7 +120,8 @@ export class DeclaredConsumers {
 
   registryChanged(): void {
     const { mesh } = this.#init
-    const mayRun = !this.#isEnding && !mesh.registry?.isPaused // [paused-mesh-begins-nothing]
+    // A superseded mesh would write old states over those from its successor.
+    const mayRun = !this.#isEnding && !mesh.quota.isSuperseded && !mesh.registry?.isPaused // [paused-mesh-begins-nothing]
     for (const consumer of this.declared) {
       const { name } = consumer
       const isChosen = mayRun && chosenOffer(mesh.registry!, name)?.peer.boot === mesh.boot

@@ -17,7 +17,13 @@ import { VOTING_MS } from './limits.ts'
 import type { Steps } from './steps.ts'
 
 /** The reasons for which a participant refuses a change. After any other error, the attempt is repeated. */
-const OBJECTIONS: ReadonlySet<string> = new Set(['TAKEN', 'DISK_FULL', 'INDEX_NOT_READY', 'BAD_INPUT'])
+const OBJECTIONS: ReadonlySet<string> = new Set([
+  'TAKEN',
+  'DISK_FULL',
+  'ARCHIVE_TAKEN_OVER',
+  'INDEX_NOT_READY',
+  'BAD_INPUT',
+])
 
 export const isWriter = ({ writes }: Participant): boolean => writes > 0
 

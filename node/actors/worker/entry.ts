@@ -11,6 +11,7 @@ export {
   ActorError,
   ActorUnavailableError,
   AmbiguousRerunError,
+  ArchiveTakenOverError,
   BadInputError,
   CallCancelledError,
   CallExpiredError,

@@ -311,6 +311,7 @@ export const commands: Variants<Command, 'kind'> = {
   detach: { boot },
   clockSetBack: { aheadMs: count },
   succeed: { timeline: text(64) },
+  superseded: { isSuperseded: flag },
   resume: {},
 }
 /** Stamps take six bytes in a frame. */

@@ -120,7 +120,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     verdicts: runtime.queries.trials.verdicts(),
     memoryBytes: parts.memoryBytes,
     diskReserveBytes: parts.diskReserveBytes,
-    isDiskFull: driver.quota.isFull,
+    isDiskFull: driver.quota.isFull && !driver.quota.isSuperseded,
     isPaused: driver.registry?.isPaused === true,
     archive: runtime.archiver.status,
     now: driver.wall,

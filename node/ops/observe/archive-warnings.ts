@@ -7,6 +7,7 @@ import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { type Archiver, archiverOf, hostsAndKeepers } from '../../actors/archive/archiver.ts'
 import { type ArchiveStatus, lacksText } from '../../api/archive.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
+import { SUPERSEDED } from '../../driver/quota.ts'
 import type { Warning } from './lasting-warnings.ts'
 
 /** Far longer than a round, a change of the archiver, or the recovery of a host. */
@@ -20,7 +21,7 @@ const NEW_GAP_MS = 3600_000
 const iso = (time: number): string => new Date(time).toISOString()
 
 export class ArchiveWarnings {
-  readonly #mesh: Pick<MeshDriver, 'registry' | 'self' | 'wall'>
+  readonly #mesh: Pick<MeshDriver, 'registry' | 'self' | 'wall' | 'quota'>
   readonly #archiver: Pick<Archiver, 'status' | 'address'>
   /**
    * When the archive was last known to be current. It never falls: a new archiver begins with the time of the last manifest,
@@ -37,7 +38,7 @@ export class ArchiveWarnings {
   #gapsSeenAt = new Map<number, number>()
 
   constructor(
-    mesh: Pick<MeshDriver, 'registry' | 'self' | 'wall'>,
+    mesh: Pick<MeshDriver, 'registry' | 'self' | 'wall' | 'quota'>,
     archiver: Pick<Archiver, 'status' | 'address'>,
   ) {
     this.#mesh = mesh
@@ -46,8 +47,9 @@ export class ArchiveWarnings {
 
   /** To be called every second or so; `now` in monotonic milliseconds. */
   look(now: number): readonly Warning[] {
-    const { registry, self, wall } = this.#mesh
+    const { registry, self, wall, quota } = this.#mesh
     const { status } = this.#archiver
+    if (quota.isSuperseded) return [TAKEN_OVER]
     const isTold = registry !== undefined && hostsAndKeepers(registry).some(({ peer }) => peer === self)
     if (!isTold || (status === undefined && archiverOf(registry) === undefined)) {
       this.#since = undefined
@@ -62,7 +64,6 @@ export class ArchiveWarnings {
       ...behind(registry, status, isLate),
       ...(isLate ? firstUpload(status) : []),
       ...lacking(status),
-      ...takenOver(status),
       ...this.#newGaps(status, this.#since, now),
       ...this.#disagreements(registry, now),
     ]
@@ -147,17 +148,11 @@ function whyBehind(
   return `${archiver} is catching up, or its store is slow or does not answer. Calls go on. If that lasts, check the store, and the network to it`
 }
 
-function takenOver(status: ArchiveStatus | undefined): readonly Warning[] {
-  if (status?.laterTimeline === undefined) return []
-  const { address, timeline, laterTimeline: later } = status
-  return [
-    {
-      key: 'archive taken over',
-      code: 'ARCHIVE_TAKEN_OVER',
-      text: `another mesh has begun timeline ${later} in the archive ${address}. This one goes on in timeline ${timeline}, so a restore needs --timeline. If the other is a copy, stop it, give it another address, and then run "mesh archive take-over" here`,
-      over: 'the timeline of this mesh is the newest in its archive again',
-    },
-  ]
+const TAKEN_OVER: Warning = {
+  key: 'archive taken over',
+  code: 'ARCHIVE_TAKEN_OVER',
+  text: SUPERSEDED,
+  over: 'this mesh owns its archive again, and takes writes',
 }
 
 const lacking = (status: ArchiveStatus | undefined): readonly Warning[] =>

@@ -28,6 +28,7 @@ import type { ReplicaStatus } from '../../actors/query/index-service.ts'
 import type { Verdict } from '../../actors/query/trials.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
+import { SUPERSEDED } from '../../driver/quota.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { pollUntil, sleep } from '../../ports/timing.ts'
 import { type Obstacle, obstaclesOf, outageOf } from './risks.ts'
@@ -119,6 +120,7 @@ export class Readiness {
 
   /** [only-copy-stays] */
   get #whyDependent(): string | undefined {
+    if (this.#driver.quota.isSuperseded) return SUPERSEDED
     const [only, second] = this.#driver.pointer?.replicas ?? []
     if (this.#whyVisitor || !only || second || only.peer === this.#driver.self) return this.#whyVisitor
     const name = knownNames(this.#driver)(only.peer)
@@ -138,6 +140,7 @@ export class Readiness {
   /** Why this peer should get no requests. A rolling deployment that knows only this answer waits for the copies, too. */
   async whyNotServing(): Promise<string | undefined> {
     if (this.#whyVisitor !== undefined) return this.#whyVisitor // [only-copy-stays]
+    if (this.#driver.quota.isSuperseded) return SUPERSEDED
     const why = this.#hasServed // [risk-stops-no-serving]
       ? (this.whyAbsent ?? (await this.#whyNoHead()))
       : (await this.#checks.request()).find(({ isPassing }) => isPassing)?.text

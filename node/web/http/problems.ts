@@ -52,6 +52,7 @@ const SHOWN: ReadonlyMap<string, Shown> = new Map([
   ['OVERLOADED', BUSY],
   ['ACTOR_UNAVAILABLE', AWAY],
   ['MESH_UNAVAILABLE', AWAY],
+  ['ARCHIVE_TAKEN_OVER', AWAY],
   ['QUARANTINED', AWAY],
   ['CALL_CANCELLED', AWAY],
   ['INDEX_NOT_READY', [503, 'INDEX_NOT_READY', 'The list is being prepared. Try again later.']],

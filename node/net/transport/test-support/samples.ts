@@ -120,6 +120,7 @@ export const commands = [
   { kind: 'attach', boot },
   { kind: 'detach', boot },
   { kind: 'succeed', timeline: 'c0ffee' },
+  { kind: 'superseded', isSuperseded: true },
   { kind: 'resume' },
   { kind: 'notice', boot, notices: [{ actor: 'A/b', epoch: 1, status: 'running', text: '1 dead letter' }] },
   {
