@@ -124,6 +124,11 @@ test('a restore says which moment it got, and its advice for taking the archive 
   expect((await mesh('archive', 'take-over', '--yes')).code).toBe(0)
   await addArchived(node)
   expect((await mesh('archive', 'verify')).out).toMatch(/^timeline 1 .+\n.+\ntimeline 2 /)
+  expect(await mesh('archive', 'retention', '3')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('--yes'),
+  })
+  expect((await mesh('archive', 'retention', '3', '--yes')).out).toMatch(/kept for +3 days\n/)
 })
 
 test('an encrypted backup file is read only with its key, also without a mesh', async () => {

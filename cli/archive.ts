@@ -14,7 +14,7 @@ import {
   sourceOf,
   withProgress,
 } from './helpers/archive-text.ts'
-import type { CommandSpec, Run } from './helpers/command.ts'
+import { argument, type CommandSpec, type Run } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
@@ -68,12 +68,28 @@ const takeOverCommand: CommandSpec = {
   },
 }
 
+const retentionCommand: CommandSpec = {
+  usage: 'retention <days>',
+  summary: 'Set how far back the archive can be restored.',
+  details:
+    'The archive remembers its retention. --archive-days of a peer can lengthen it, and only this command shortens it.',
+  destroys: true,
+  async run(run) {
+    const days = Number(argument(run, 0))
+    if (!(days > 0 && Number.isFinite(days)))
+      throw new UsageError(`"${argument(run, 0)}" is not a number of days; write for example 30`)
+    await confirm(run, `deletes the moments of the archive that are older than ${count(days, 'day')}`)
+    await run.services.control(run.options().dataDir).send('POST /v1/archive/retention', { days })
+    return show(run)
+  },
+}
+
 export const archiveCommand: CommandSpec = {
   usage: 'archive',
   summary: 'Show or verify the continuous backup.',
   details:
     'Without a subcommand, it shows which moments of the running mesh can be restored, and exits with 1 while the upload fails.',
-  subcommands: [verifyCommand, takeOverCommand],
+  subcommands: [verifyCommand, takeOverCommand, retentionCommand],
   run: show,
 }
 
@@ -83,7 +99,7 @@ async function show(run: Run): Promise<ExitCode> {
     run.print(null, () => wrap(NONE))
     return EXIT.ok
   }
-  const { address, timeline, problem } = archive
+  const { address, timeline, retentionDays, problem } = archive
   const archiver = archive.archiver === undefined ? 'none yet' : (await peerNames(run, []))(archive.archiver)
   const note = `note: unless all hosts share that directory, only the archiver's is current`
   run.print(
@@ -91,6 +107,7 @@ async function show(run: Run): Promise<ExitCode> {
     () =>
       facts([
         ...archiveFacts(archive),
+        ...(retentionDays === undefined ? [] : [['  kept for', count(retentionDays, 'day')] as const]),
         ['archiver', `${archiver}${timeline === undefined ? '' : `, in timeline ${timeline}`}`],
         ...(problem === undefined ? [] : [['problem', problem] as const]),
       ]) + (isAbsolute(address) && members > 1 ? wrap(note, '  ', '') : ''),

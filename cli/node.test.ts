@@ -36,10 +36,10 @@ test('the archive comes from flags or variables, and the start says where it is'
   const env = { MESH_ARCHIVE: '/mnt/archive', MESH_ARCHIVE_DAYS: '30' }
   const byVariables = await started([], { env })
   expect(byVariables.options.archive).toEqual({ url: '/mnt/archive', retentionDays: 30 })
-  expect(byVariables.run.out()).toMatch(/archive +\/mnt\/archive, for 30 days\n/)
+  expect(byVariables.run.out()).toMatch(/archive +\/mnt\/archive, for 30 days at least\n/)
   const byFlags = await started(['--archive', 's3://shop/mesh/', '--archive-days', '0.5'], { env })
   expect(byFlags.options.archive).toEqual({ url: 's3://shop/mesh/', retentionDays: 0.5 })
-  expect(byFlags.run.out()).toMatch(/archive +s3:\/\/shop\/mesh, for 0.5 days\n/)
+  expect(byFlags.run.out()).toMatch(/archive +s3:\/\/shop\/mesh, for 0.5 days at least\n/)
   expect((await started()).options).not.toHaveProperty('archive')
   for (const restoring of [
     await started(['--archive-restore'], { env }),

@@ -146,7 +146,10 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
         '--archive-key-file <file>',
         'a file with the key that encrypts the archive and backups; only its owner may be able to read it (default: MESH_ARCHIVE_KEY_FILE)',
       )
-      .option('--archive-days <n>', 'how far back it can be restored (default: MESH_ARCHIVE_DAYS, or 7)')
+      .option(
+        '--archive-days <n>',
+        'the least that it keeps (default: MESH_ARCHIVE_DAYS; a new archive keeps 7)',
+      )
       .option(
         '--archive-restore',
         'if there is no mesh but the archive has one, restore it instead of refusing to start (default: MESH_ARCHIVE_RESTORE)',

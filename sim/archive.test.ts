@@ -2,6 +2,7 @@
 // so that hundreds of them can be judged.
 
 import { expect, test, vi } from 'vitest'
+import { Cipher } from '../checkpoint/archive/cipher.ts'
 import { MemoryObjects } from '../checkpoint/archive/object-store.ts'
 import { Timelines } from '../checkpoint/archive/timelines.ts'
 import { stampOf } from '../checkpoint/records/records.ts'
@@ -870,4 +871,129 @@ test('[newest-timeline-regains-lease]: a founder that hangs stops the writes onl
   way.isAway = false
   thawed.resolve()
   expect(await at.mesh.await(code(founding))).toBe('MESH_UNAVAILABLE')
+})
+
+test.each(['refuses', 'hangs'])(
+  '[cleaning-stops-no-upload]: a store that %s when it is to delete',
+  async (how) => {
+    const mesh = await archivedMesh(1, { settings: { journalMaxBlocks: 8 } }, 20_000)
+    const { at, objects, status } = mesh
+    const { shown } = watchWarnings(at)
+    const mended = Promise.withResolvers<void>()
+    const remove = vi
+      .spyOn(objects, 'remove')
+      .mockImplementation(() =>
+        how === 'hangs' ? mended.promise : Promise.reject(new Error('it is locked')),
+      )
+    await write(mesh, 'old', 30)
+    await at.mesh.clock.run(60_000)
+    expect(remove).toHaveBeenCalled()
+    await write(mesh, 'new', 1)
+    await at.mesh.await(at.runtimes.get(at.head)!.archiver.flush())
+    expect((await restored(at, await mesh.open(), undefined, 'a')).tokens[0]).toHaveLength(31)
+    expect([...shown]).toEqual(how === 'hangs' ? [] : ['ARCHIVE_NOT_CLEANED'])
+    remove.mockRestore()
+    mended.resolve()
+    await at.mesh.clock.run(10_000)
+    expect(status().uncleaned).toBeUndefined()
+    expect((await mesh.open()).journals().length).toBeLessThanOrEqual(at.registry().journals.size + 1)
+    expect(
+      (await mesh.open()).catalog.logs.values().some((log) => log.retiredAt! < mesh.now() - 30_000),
+    ).toBe(false)
+  },
+)
+
+test('[retention-belongs-to-archive]: the longest option of any peer stays, and only a command shortens it', async () => {
+  const objects = new MemoryObjects()
+  const options: ActorMeshOptions & { archive: ArchiveInit } = {
+    archive: { objects, retentionMs: 20_000 },
+    settings: { journalMaxBlocks: 8 },
+  }
+  const at = await meshOf(3, options)
+  const now = (): number => Math.floor(EPOCH + at.mesh.clock.now)
+  const last = at.ids[2]!
+  const shorten = () => at.mesh.await(at.runtimes.get(last)!.archiver.setRetention(20_000 / DAY_MS))
+  options.archive = { objects, retentionMs: 30 * DAY_MS }
+  await deploy(at, [last])
+  await at.mesh.clock.run(5000)
+  await expect(shorten()).rejects.toThrow('keeps 30 days, because a running peer asks for that')
+  const [[, time]] = (await write({ at, now }, 'old', 30)) as [[string, number]]
+  const then = async () =>
+    (await restored(at, await ArchiveReader.open(objects, undefined), time, 'a')).tokens
+  for (const archive of [{ objects, retentionMs: 20_000 }, { objects }]) {
+    options.archive = archive
+    await deploy(at)
+    await at.mesh.clock.run(40_000)
+    expect(await then()).toEqual([['old0']])
+  }
+  await shorten()
+  await at.mesh.clock.run(5000)
+  await expect(then()).rejects.toThrow('has no moment up to')
+})
+
+const spoil = (objects: MemoryObjects, names: RegExp, bytes?: Uint8Array): void => {
+  for (const name of [...objects.objects.keys()].filter((each) => names.test(each)))
+    if (bytes) objects.objects.set(name, bytes)
+    else objects.objects.delete(name)
+}
+
+test.each([
+  ['a damaged marker', /^timelines/, Uint8Array.of(1)],
+  ['a missing marker', /^timelines/, undefined],
+  ['damaged manifests', /manifests/, Uint8Array.of(1)],
+  ['nothing but damage', /^timelines|^1/, Uint8Array.of(1)],
+  ['missing objects of a log that it has to finish', /logs/, undefined],
+])(
+  '[damage-ends-timeline]: after %s, a new timeline has all, and the old one expires',
+  async (_, names, bytes) => {
+    const mesh = await archivedMesh(1, {}, 60_000)
+    const { at, objects, status } = mesh
+    at.mesh.retainedBytes = 0
+    await deploy(at)
+    await write(mesh, 'before', 2)
+    await mesh.caughtUp()
+    at.mesh.kill(at.ids[0]!)
+    spoil(objects, names, bytes)
+    await at.mesh.start(at.ids[0]!)
+    await write(mesh, 'after', 1)
+    await mesh.caughtUp()
+    expect(status()).toMatchObject({ timeline: 2, problem: undefined })
+    expect((await restored(at, await mesh.open(), undefined, 'a')).tokens[0]).toHaveLength(3)
+    expect((await verifyObjects(objects, undefined)).problems).not.toEqual([])
+    await deploy(at)
+    await at.mesh.clock.run(80_000)
+    expect(await objects.list('1/')).toEqual([])
+    expect((await verifyObjects(objects, undefined)).problems).toEqual([])
+  },
+)
+
+test.each([
+  ['its marker', /^timelines/],
+  ['objects that cannot be replaced', /logs/],
+])('[damage-ends-timeline]: a verification has a running mesh go on after damage to %s', async (_, names) => {
+  const mesh = await archivedMesh(1)
+  const { at, objects, status } = mesh
+  await write(mesh, 'before', 2)
+  await mesh.caughtUp()
+  spoil(objects, names, Uint8Array.of(1))
+  objects.remove = () => Promise.reject(new Error('it is locked'))
+  await at.mesh.await(at.runtimes.get(at.head)!.archiver.verify())
+  await mesh.caughtUp()
+  expect(status().problem).toBeUndefined()
+  expect((await restored(at, await mesh.open(), undefined, 'a')).tokens[0]).toHaveLength(2)
+})
+
+test.each([
+  ['another mesh', 'it has the archive of', undefined],
+  ['another key', 'needs its key', new Cipher(new Uint8Array(32))],
+])('[damage-ends-timeline]: a damaged marker opens no archive of %s', async (_, why, key) => {
+  const objects = new MemoryObjects()
+  const origin = await meshOf(1, { archive: { objects, key } })
+  origin.mesh.kill(origin.ids[0]!)
+  spoil(objects, /^timelines/, Uint8Array.of(1))
+  const before = [...objects.objects.keys()]
+  const at = await meshOf(1, { seed: 2, archive: { objects } })
+  await at.mesh.clock.run(120_000)
+  expect(at.runtimes.get(at.head)!.archiver.status!.problem).toContain(why)
+  expect([...objects.objects.keys()]).toEqual(before)
 })

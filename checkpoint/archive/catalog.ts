@@ -63,6 +63,8 @@ export interface Summary {
   readonly spans: readonly Span[]
   readonly clockSteps: readonly ClockStep[]
   readonly position: Position
+  /** How far back the archive keeps its moments. A backup file has none. */
+  readonly retentionMs?: number | undefined
   /** Of a backup file, whose registry is cut already: the types that its moment lacks. */
   readonly lacks?: readonly string[] | undefined
 }
@@ -88,6 +90,7 @@ const manifest = object<Manifest>({
   ),
   clockSteps: list(tuple(count, count)),
   position: object<Position>({ mark: text(), depth: count, generation: count, blocks: count }),
+  retentionMs: optional(count),
   lacks: optional(list(text())),
   base: count,
   previous: bytes,
@@ -112,6 +115,19 @@ const nameOf = (n: number): string => `manifests/${String(n).padStart(10, '0')}`
 export async function manifestsIn({ objects, path }: PartStore): Promise<readonly number[]> {
   const found = await objects.list(`${path}manifests/`)
   return found.flatMap(({ name }) => /\/(\d{10})$/.exec(name)?.slice(1).map(Number) ?? [])
+}
+
+/** That of the newest manifest that can be read by itself. If none can, the problem of one: a wrong key before any other. */
+export async function newestSummaryIn(store: PartStore): Promise<Summary | BadObject | undefined> {
+  let problem: BadObject | undefined
+  for (const n of (await manifestsIn(store)).slice(-BASE_EVERY).reverse())
+    try {
+      return (await store.getValue(nameOf(n), manifest)).value
+    } catch (error) {
+      if (!(error instanceof BadObject)) throw error
+      if (!problem?.mismatch) problem = error
+    }
+  return problem
 }
 
 export class Catalog {

@@ -141,8 +141,9 @@ export class PartStore {
     // It may be there from an attempt that seemed to fail. Or it is damaged, and this is its repair.
     const isThere = async () => content.equals((await this.objects.get(name)) ?? new Uint8Array())
     if (!(await this.objects.put(name, content)) && !(await isThere())) {
-      await this.objects.remove([name])
-      await this.objects.put(name, content)
+      await this.objects.remove([name]).catch(() => {}) // The put tells.
+      if (!(await this.objects.put(name, content)) && !(await isThere()))
+        throw this.bad(object, 'is damaged, and cannot be replaced')
     }
     let end = 0
     const parts = wrapped.map(({ length }, n): Part => {

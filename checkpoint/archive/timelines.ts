@@ -7,10 +7,11 @@
 // - [own-timeline-only] A mesh writes only into a timeline that it has begun. It begins one only while it has
 //   the lease of the archive. Otherwise a copy for staging would pass for the newest state.
 // - [one-key-per-address] The markers are encrypted, too, and every reader and writer begins with them. So a peer that
-//   lacks the key, or has another one, writes nothing to the address, not even a new timeline.
+//   lacks the key, or has another one, writes nothing to the address, not even a new timeline. If a marker
+//   is damaged, the manifests of its timeline show the key and the mesh.
 
 import { count, object, text } from '../shapes.ts'
-import { manifestsIn } from './catalog.ts'
+import { manifestsIn, newestSummaryIn } from './catalog.ts'
 import type { Cipher } from './cipher.ts'
 import type { ObjectStore } from './object-store.ts'
 import { BadObject, ObjectOfOtherFormat, PartStore } from './parts.ts'
@@ -24,6 +25,8 @@ const marker = object<Marker>({ meshId: text(), at: count })
 
 export interface Timeline extends Marker {
   readonly number: number
+  /** Set if its marker is of no use. Then `meshId` is that of its manifests, or empty, and `at` is that of the next timeline, or infinite. */
+  readonly damage?: BadObject
 }
 
 /** It differs from that of any timeline at another address, too. */
@@ -42,18 +45,32 @@ export class Timelines {
     this.#markers = new PartStore(objects, '', key) // [one-key-per-address]
   }
 
-  /** Oldest first. Rejects with BadObject, or with OtherFormat before anybody can begin a timeline among those of another release. */
+  /** Oldest first. Rejects with BadObject for a wrong key, or with OtherFormat before anybody can begin a timeline among those of another release. */
   async all(): Promise<readonly Timeline[]> {
     const numbers = await this.numbers()
     const read = (number: number) =>
       this.#markers.getValue(markerOf(number), marker).then(
         ({ value }) => ({ ...value, number }),
-        (error: unknown) => Promise.reject(error instanceof ObjectOfOtherFormat ? error.other : error),
+        (error: unknown) => this.#withoutMarker(number, error),
       )
-    const next = Math.max(0, ...numbers) + 1
     // Otherwise the loss of a marker would hide its timeline.
-    if ((await this.#newestOf({ number: next })) > 0) numbers.push(next)
-    return Promise.all(numbers.sort((a, b) => a - b).map(read))
+    const beside = new Set([Math.max(0, ...numbers) + 1, ...numbers.map((number) => number - 1)])
+    for (const number of beside)
+      if (number > 0 && !numbers.includes(number) && (await this.#newestOf({ number })) > 0)
+        numbers.push(number)
+    const all: Timeline[] = await Promise.all(numbers.sort((a, b) => a - b).map(read))
+    for (let n = all.length - 2; n >= 0; n--) if (all[n]!.damage) all[n] = { ...all[n]!, at: all[n + 1]!.at }
+    return all
+  }
+
+  async #withoutMarker(number: number, damage: unknown): Promise<Timeline> {
+    if (damage instanceof ObjectOfOtherFormat) throw damage.other
+    if (!(damage instanceof BadObject) || damage.mismatch) throw damage
+    const summary = await newestSummaryIn(this.storeOf({ number }))
+    if (summary instanceof ObjectOfOtherFormat) throw summary.other
+    if (summary instanceof BadObject && summary.mismatch) throw summary // [one-key-per-address]
+    const meshId = summary instanceof BadObject ? '' : (summary?.meshId ?? '')
+    return { number, meshId, at: Number.POSITIVE_INFINITY, damage }
   }
 
   /** Those that have a marker. A rule of the bucket that deletes old objects takes it first, and so does emptying the bucket. */
@@ -67,14 +84,13 @@ export class Timelines {
     return this.#objects.isMounted === true
   }
 
-  /** Whether the store has the marker of that timeline, another one under its number, or none that can be read. */
-  async find(timeline: Timeline): Promise<'same' | 'other' | 'none'> {
+  /** Whether the marker of that timeline is as it was. */
+  async has(timeline: Timeline): Promise<boolean> {
     try {
       const { value } = await this.#markers.getValue(markerOf(timeline.number), marker)
-      return idOf({ ...timeline, ...value }) === idOf(timeline) ? 'same' : 'other'
+      return idOf({ ...timeline, ...value }) === idOf(timeline)
     } catch (error) {
-      if (error instanceof BadObject)
-        return error instanceof ObjectOfOtherFormat || error.mismatch ? 'other' : 'none'
+      if (error instanceof BadObject) return timeline.damage !== undefined
       throw error
     }
   }

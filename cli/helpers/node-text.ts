@@ -4,7 +4,7 @@ import { checkAddress } from '../../checkpoint/archive/address.ts'
 import { shortId } from '../../mesh/peer-names.ts'
 import { actorsIn } from '../../mesh/registry/reports.ts'
 import { HOSTS, isAmong } from '../../mesh/registry/roles.ts'
-import { type ArchiveOptions, RETENTION_DAYS } from '../../node/api/archive.ts'
+import type { ArchiveOptions } from '../../node/api/archive.ts'
 import type { ActorRecovered, MemberStatus, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
 import { FENCED_TEXT } from '../../node/peer/node-events.ts'
 import { quote } from '../../node/peer/shell-quote.ts'
@@ -55,7 +55,7 @@ export interface StartText {
 }
 
 const archiveText = (archive: ArchiveOptions): string =>
-  `${checkAddress(archive)}, for ${count(archive.retentionDays ?? RETENTION_DAYS, 'day')}`
+  `${checkAddress(archive)}${archive.retentionDays ? `, for ${count(archive.retentionDays, 'day')} at least` : ''}`
 
 export function startText({ node, types, env, isVerbose, archive }: StartText): string {
   const status = node.status()

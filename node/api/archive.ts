@@ -1,15 +1,27 @@
 // The public types of the archive: the continuous backup of a mesh (docs/operating/backup.md).
 
 import type { ArchiveAddress } from '../../checkpoint/archive/address.ts'
+import { BadInputError } from './errors.ts'
 
 export type { ArchiveAddress }
 
 /** The default of `retentionDays`. */
 export const RETENTION_DAYS = 7
+export const DAY_MS = 24 * 3600_000
+
+/** Throws BadInputError. */
+export function retentionMsOf(days: number): number {
+  if (typeof days === 'number' && days > 0)
+    return Math.min(Math.round(days * DAY_MS) || 1, Number.MAX_SAFE_INTEGER)
+  throw new BadInputError(`retentionDays of archive is ${days}: give a number above 0, such as 30`)
+}
 
 /** The option `archive` of `createNode`. */
 export interface ArchiveOptions extends ArchiveAddress {
-  /** How far back the mesh can be restored. The newest state is always kept. Default 7; fractions are allowed. */
+  /**
+   * How far back the mesh can be restored, at least; fractions are allowed. The archive remembers the longest that any peer has
+   * had, and only `setArchiveRetention` shortens it. The newest state is always kept. Default: that of the archive, or 7 for a new one.
+   */
   readonly retentionDays?: number
   /**
    * A peer that would found a mesh, although the archive has one, waits until that mesh has stopped, restores its newest
@@ -68,6 +80,10 @@ export interface ArchiveStatus extends ArchiveReach {
   readonly manifest?: number | undefined
   /** While the first upload runs: the share of the blocks that it has sent, from 0 to 1. */
   readonly firstUpload?: number | undefined
+  /** How long it keeps its moments. Undefined until it has a manifest. */
+  readonly retentionDays?: number | undefined
+  /** Why objects that have expired are still there. The upload goes on. */
+  readonly uncleaned?: string | undefined
   /** What the newest moment lacks. Left out if that is whole. */
   readonly lacks?: readonly Lack[] | undefined
   /** Why the upload does not get on, and what to do. */

@@ -728,6 +728,11 @@ export interface MeshNode {
    */
   takeOverArchive(): Promise<void>
   /**
+   * Sets how many days the archive keeps; fractions are allowed. Older moments are deleted for good. Rejects with BAD_INPUT while
+   * a running peer has a higher `retentionDays`, and with MESH_UNAVAILABLE if the archive cannot be written. Needs the role `host`.
+   */
+  setArchiveRetention(days: number): Promise<void>
+  /**
    * Gives the actors of a type, or some of them, the states that they had at a time, in a backup or at a record, while calls
    * go on. Each gets a new record, even if it cannot start. One that was deleted since comes back, with its alarms and
    * workflows. Answered calls stay answered. It is not atomic, but can be repeated. If some actors of a range fail, the

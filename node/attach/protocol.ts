@@ -89,6 +89,7 @@ export const METHODS = {
   deleteType: 'fail',
   backup: 'fail',
   takeOverArchive: 'fail',
+  setArchiveRetention: 'fail',
   restoreActors: 'fail',
   rescueRegistry: 'fail',
   rescueActors: 'fail',

@@ -4,15 +4,13 @@ import { isAbsolute, relative, resolve } from 'node:path'
 import type { Cipher } from '../../checkpoint/archive/cipher.ts'
 import { keyIn } from '../actors/archive/archive-key.ts'
 import { checkedAddress } from '../actors/archive/archive-reader.ts'
-import { type ArchiveOptions, RETENTION_DAYS } from '../api/archive.ts'
+import { type ArchiveOptions, retentionMsOf } from '../api/archive.ts'
 import { BadInputError } from '../api/errors.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
 
-const DAY_MS = 24 * 3600_000
-
 export interface CheckedArchive extends ArchiveOptions {
-  readonly retentionMs: number
+  readonly retentionMs: number | undefined
   readonly cipher: Cipher | undefined
 }
 
@@ -25,9 +23,7 @@ export function archiveOf({ archive, dataDir }: NodeOptions): CheckedArchive | u
     { url: true, key: true, credentials: true, retentionDays: true, restore: true },
     'options of archive',
   )
-  const { retentionDays = RETENTION_DAYS } = options
-  if (!(typeof retentionDays === 'number' && retentionDays > 0))
-    throw new BadInputError(`retentionDays of archive is ${retentionDays}: give a number above 0, such as 30`)
+  const retentionMs = options.retentionDays === undefined ? undefined : retentionMsOf(options.retentionDays)
   if (options.restore !== undefined && typeof options.restore !== 'boolean')
     throw new BadInputError(`restore of archive is ${JSON.stringify(options.restore)}: give true or false`)
   const url = checkedAddress(options)
@@ -36,5 +32,5 @@ export function archiveOf({ archive, dataDir }: NodeOptions): CheckedArchive | u
     throw new BadInputError(
       `the archive ${url} is in the data directory, and would be lost with it. Choose a directory on another disk, or a bucket`,
     )
-  return { ...options, url, retentionMs: retentionDays * DAY_MS, cipher: keyIn(options, 'archive') }
+  return { ...options, url, retentionMs, cipher: keyIn(options, 'archive') }
 }

@@ -172,7 +172,8 @@ async function seenIn(objects: ObjectStore, key: Cipher | undefined): Promise<Se
   const all = await timelines.all()
   for (const each of all.toReversed()) {
     const { catalog } = await ArchiveReader.of(timelines.storeOf(each), each)
-    if (catalog.problems.length > 0 || reachOf(catalog).newest !== undefined) return { hasMoment: true }
+    if (each.damage || catalog.problems.length > 0 || reachOf(catalog).newest !== undefined)
+      return { hasMoment: true }
   }
   return { hasMoment: false, last: all.at(-1) }
 }

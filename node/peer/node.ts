@@ -140,6 +140,9 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
   takeOverArchive(): Promise<void> {
     return this.#parts.runtime.archiver.takeOver()
   }
+  setArchiveRetention(days: number): Promise<void> {
+    return this.#parts.runtime.archiver.setRetention(days)
+  }
   rescueRegistry({ acceptLoss }: { readonly acceptLoss: boolean }): Promise<RegistryRescue> {
     return rescueMesh(this.#parts.driver, acceptLoss)
   }

@@ -224,6 +224,7 @@ export class PeerNode extends BaseNode implements MeshNode {
   readonly backup = missing('backup')
   readonly verifyArchive = missing('verifyArchive')
   readonly takeOverArchive = missing('takeOverArchive')
+  readonly setArchiveRetention = missing('setArchiveRetention')
   readonly rescueRegistry = missing('rescueRegistry')
   readonly rescueActors = missing('rescueActors')
 

@@ -162,10 +162,7 @@ export class ArchiveReader {
       if (all.length === 0) throw new Unrestorable(...NOTHING_THERE)
       throw new Unrestorable(`it has no timeline ${timeline}`, await choiceOf(timelines, all))
     }
-    const all = await timelines.all().catch((error: unknown) => {
-      if (!(error instanceof BadObject) || error.mismatch) throw error
-      throw new Unrestorable(error.message, 'Put it back, or choose a timeline by its number (--timeline)')
-    })
+    const all = await timelines.all()
     if (all.length === 0) throw new Unrestorable(...NOTHING_THERE)
     return ArchiveReader.#choose(timelines, all, at)
   }
@@ -173,6 +170,11 @@ export class ArchiveReader {
   static async #choose(timelines: Timelines, all: readonly Timeline[], at: number): Promise<ArchiveReader> {
     let oldest: ArchiveReader | undefined
     for (const each of all.toReversed()) {
+      if (each.damage)
+        throw new Unrestorable(
+          each.damage.message,
+          'Put it back, or choose a timeline by its number (--timeline)',
+        )
       const reader = await ArchiveReader.of(timelines.storeOf(each), each)
       const since = reachOf(reader.catalog).oldest
       if (since !== undefined && since <= at) return reader
@@ -268,7 +270,7 @@ async function choiceOf(timelines: Timelines, all: readonly Timeline[]): Promise
     const { newest } = await Catalog.read(timelines.storeOf(each)).then(reachOf, () => ({
       newest: undefined,
     }))
-    return `${each.number} (mesh ${each.meshId.slice(0, 8)}, from ${iso(each.at)}${newest === undefined ? '' : ` to ${iso(newest)}`})`
+    return `${each.number} (mesh ${each.meshId.slice(0, 8)}, ${each.damage ? 'damaged,' : `from ${iso(each.at)}`}${newest === undefined ? '' : ` to ${iso(newest)}`})`
   })
   return `Choose one with "mesh restore --timeline": ${(await Promise.all(listed)).join(', ')}`
 }

@@ -302,6 +302,8 @@ test('the timeline of a predecessor can be chosen by its number, until it expire
   }
   await filled(archive)
   const second = await successor(1 / 86_400)
+  expect(second.status().archive?.retentionDays).toBe(7) // [retention-belongs-to-archive]
+  await second.setArchiveRetention(1 / 86_400)
   await vi.waitFor(() => expect(readdirSync(archive).sort()).toEqual(['2', 'leases', 'timelines']), 20_000)
   await expect(restoredNotes(archive, { timeline: 9 })).rejects.toThrow(/no timeline 9.*: 2 \(mesh .* to /)
   await notes(second).add('second')

@@ -8,19 +8,27 @@ import type { ObjectStore } from '../../../checkpoint/archive/object-store.ts'
 import { BadObject } from '../../../checkpoint/archive/parts.ts'
 import { idOf, Timelines } from '../../../checkpoint/archive/timelines.ts'
 import { OtherFormat } from '../../../checkpoint/format.ts'
-import { anything, count, list, number, object, optional, text } from '../../../checkpoint/shapes.ts'
+import { count, list, number, object, optional, text } from '../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
-import { compareIds, type LogKey } from '../../../mesh/ids.ts'
+import { compareIds, type LogKey, type PeerId } from '../../../mesh/ids.ts'
 import { majority } from '../../../mesh/quorum.ts'
 import { roleIn } from '../../../mesh/registry/access.ts'
 import { HOSTS, isAmong } from '../../../mesh/registry/roles.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
-import type { ArchiveGap, ArchiveStatus, ArchiveVerified, Lack, Progress } from '../../api/archive.ts'
+import {
+  type ArchiveGap,
+  type ArchiveStatus,
+  type ArchiveVerified,
+  DAY_MS,
+  type Lack,
+  type Progress,
+  retentionMsOf,
+} from '../../api/archive.ts'
 import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
 import { SUPERSEDED } from '../../driver/quota.ts'
-import { checkHost } from '../../driver/rights.ts'
+import { checkHost, isHost } from '../../driver/rights.ts'
 import { pollUntil, Signal, sleep, within } from '../../ports/timing.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import type { ArchivedJournals } from '../storage/read/journal-copies.ts'
@@ -38,6 +46,8 @@ const ROUND_MS = 2000
 const SOON_MS = 250
 /** The pause after finding an archive that this mesh must not write. Only a person changes that. */
 const REFUSED_MS = 60_000
+/** The least time between two timelines that follow damage. */
+const NEW_TIMELINE_MS = 10 * 60_000
 /** How long a peer that stops waits for its last changes to be uploaded. */
 const FLUSH_MS = 3000
 /** After rounds have been held up for so long, they pass silent writers and journals that are out of reach. Within FLUSH_MS. */
@@ -56,22 +66,32 @@ const status = object<ArchiveStatus>({
   gaps: list(object<ArchiveGap>({ from: count, to: count, why: text() })),
   bytes: count,
   firstUpload: optional(number),
+  retentionDays: optional(number),
+  uncleaned: optional(text()),
   lacks: optional(list(object<Lack>({ type: text(), wholeAt: optional(count) }))),
   problem: optional(text()),
 })
-/** Tells a peer how far the archiver has got. */
-const ARCHIVED = requestType('archived', status, anything)
-/** Asks for a round now, in which these logs are uploaded again. It is answered when that has ended. */
+/** Tells a peer how far the archiver has got. The answer is the retention of its option in milliseconds, or 0. */
+const ARCHIVED = requestType('archived', status, count)
+
+interface Round {
+  /** These logs are uploaded again. */
+  readonly repair?: readonly LogKey[]
+  /** Replaces the retention of the archive. */
+  readonly retentionMs?: number
+}
+/** Asks for a round now. It is answered when that has ended. */
 const ARCHIVE_NOW = requestType(
   'archiveNow',
-  object<{ repair?: readonly LogKey[] }>({ repair: optional(list(text())) }),
+  object<Round>({ repair: optional(list(text())), retentionMs: optional(count) }),
   status,
 )
 
 export interface ArchiveInit {
   readonly objects: ObjectStore
   readonly key?: Cipher | undefined
-  readonly retentionMs: number
+  /** The least that this peer wants [retention-belongs-to-archive]. */
+  readonly retentionMs?: number | undefined
 }
 
 const isLive = ({ boots }: RegistryState, { boot }: PeerEntry): boolean => boots.get(boot)?.status === 'live'
@@ -112,6 +132,8 @@ export class Archiver {
   #writer: TimelineWriter | undefined
   /** {@link RegistryState.succeeds} when the writer was opened. */
   #succeeds: string | undefined
+  /** The timeline in which a round has last met a bad object, and when. */
+  #damaged: { readonly timeline: number; readonly at: number } | undefined
   #isRunning = false
   #toldAt = Number.NEGATIVE_INFINITY
   /** Since when each round has had to wait for a journal, or to pass one. */
@@ -120,6 +142,10 @@ export class Archiver {
   /** They wait for a round that begins after their request. */
   #waiting: (() => void)[] = []
   #repair: readonly LogKey[] | undefined
+  /** The retention that a command has set, until a round has taken it. */
+  #newRetentionMs: number | undefined
+  /** What the options of the other peers ask for. */
+  readonly #leastRetentionMs = new Map<PeerId, number>()
 
   constructor(parts: RuntimeParts, archive: ArchiveInit | undefined) {
     const { mesh, clock } = parts
@@ -136,10 +162,14 @@ export class Archiver {
       gained: () => this.#wake.raise(),
     })
     serveWatermarks(parts)
-    mesh.answer(ARCHIVED, (told) => this.#hear(told))
-    mesh.answer(ARCHIVE_NOW, async ({ repair }) => {
+    mesh.answer(ARCHIVED, (told) => {
+      this.#hear(told)
+      return archive?.retentionMs ?? 0
+    })
+    mesh.answer(ARCHIVE_NOW, async ({ repair, retentionMs }) => {
       if (!this.#isRunning) throw new Error('is not the archiver')
       if (repair) this.#repair = [...(this.#repair ?? []), ...repair]
+      this.#newRetentionMs = retentionMs ?? this.#newRetentionMs
       await new Promise<void>((resolve) => {
         this.#waiting.push(resolve)
         this.#wake.raise()
@@ -286,6 +316,27 @@ export class Archiver {
     await pollUntil(clock, () => !mesh.quota.isSuperseded, 2 * RENEW_MS, closed)
   }
 
+  /** The only way to shorten the retention [retention-belongs-to-archive]. */
+  async setRetention(days: number): Promise<void> {
+    const retentionMs = retentionMsOf(days)
+    checkHost(this.#parts.mesh, 'setting the retention')
+    const { registry } = this.#parts.mesh
+    if (!(registry && archiverOf(registry))) this.#required('setting the retention')
+    const failure = await this.#askForRound({ retentionMs }, FLUSH_MS).then(
+      () => this.status?.problem,
+      reasonOf,
+    )
+    const kept = this.status?.retentionDays
+    if (failure !== undefined || kept === undefined)
+      throw new MeshUnavailableError(
+        `the archive may not have the new retention (${failure ?? 'nobody writes it yet'}). Try again when "mesh archive" shows no problem`,
+      )
+    if (kept !== retentionMs / DAY_MS)
+      throw new BadInputError(
+        `the archive keeps ${kept} days, because a running peer asks for that (retentionDays, --archive-days). Start the peers with ${days} or without that option, and try again`,
+      )
+  }
+
   #required(what: string): ArchiveInit {
     checkHost(this.#parts.mesh, what)
     if (this.#archive !== undefined) return this.#archive
@@ -301,7 +352,7 @@ export class Archiver {
     return this.isSet && !closed() && mesh.admitted && archiverOf(mesh.registry!)?.boot === mesh.boot
   }
 
-  async #askForRound(request: { repair?: readonly LogKey[] }, timeoutMs: number): Promise<void> {
+  async #askForRound(request: Round, timeoutMs: number): Promise<void> {
     const { mesh } = this.#parts
     const archiver = mesh.registry && archiverOf(mesh.registry)
     if (archiver) this.#hear(await mesh.ask(archiver.peer, ARCHIVE_NOW, request, timeoutMs))
@@ -331,7 +382,7 @@ export class Archiver {
         await this.#wake.wait(Math.max(0, since + pauseMs - clock.now()))
     }
     for (const answer of [...waiting, ...this.#waiting.splice(0)]) answer()
-    this.#writer = this.#heldUpSince = undefined
+    this.#writer = this.#heldUpSince = this.#newRetentionMs = undefined
     this.#isRunning = false
   }
 
@@ -347,7 +398,12 @@ export class Archiver {
       const writer = await this.#openWriter()
       const watermark = await takeWatermark(this.#parts, mayPass)
       if (this.#repair) writer.repair(this.#repair)
-      this.#repair = undefined
+      const { retentionMs: own = 0 } = this.#archive!
+      const wanted = hostsAndKeepers(this.#parts.mesh.registry!).map(
+        ({ peer }) => this.#leastRetentionMs.get(peer) ?? 0,
+      )
+      writer.retentionMs = Math.max(this.#newRetentionMs ?? writer.retentionMs, own, ...wanted)
+      this.#repair = this.#newRetentionMs = undefined
       const hasPassed = await writer.advance(watermark, mayPass)
       const { awaited, unanswered } = watermark
       if (!hasPassed && awaited === undefined && unanswered.size === 0) this.#heldUpSince = undefined
@@ -356,6 +412,15 @@ export class Archiver {
       )
       return awaited === undefined && writer.restorable.at(-1)?.to ? 'done' : 'again'
     } catch (error) {
+      // [damage-ends-timeline]. A store that spoils every upload must not get all the data again and again.
+      if (error instanceof BadObject && this.#writer) {
+        const isRepeated = now - (this.#damaged?.at ?? Number.NEGATIVE_INFINITY) < NEW_TIMELINE_MS
+        if (!isRepeated) {
+          this.#damaged = { timeline: this.#writer.timeline.number, at: now }
+          this.#writer = undefined
+          return this.#round(attempt)
+        }
+      }
       const isForeign = error instanceof ForeignArchive || error instanceof OtherFormat
       const isRefused = isForeign || error instanceof BadObject
       if (isRefused || error instanceof Overtaken) this.#writer = undefined
@@ -376,11 +441,13 @@ export class Archiver {
       if (!this.#isArchiver) throw new Overtaken()
       if (clock.now() - this.#toldAt > 2 * ROUND_MS) this.#tell(undefined)
     }
-    const { retentionMs } = this.#archive!
+    const { retentionDays } = this.status ?? {}
+    const retentionMs = retentionDays ? retentionMsOf(retentionDays) : this.#archive!.retentionMs
     this.#writer = await TimelineWriter.open({
       ...this.#parts,
       timelines: this.#timelines,
       retentionMs,
+      damaged: this.#damaged?.timeline,
       goOn,
       renewLease: () => this.#ownership.renew(),
     })
@@ -399,26 +466,36 @@ export class Archiver {
       bytes: 0,
       ...known,
       ...(known && known.newest === undefined && { firstUpload: writer.progress }),
+      uncleaned: writer?.uncleaned,
       ...(writer?.lacks.length && { lacks: writer.lacks }),
       problem,
     })
     this.#toldAt = clock.now()
     const others = hostsAndKeepers(mesh.registry!).filter(({ peer }) => peer !== mesh.self)
-    for (const { peer } of others) mesh.ask(peer, ARCHIVED, this.status!, ROUND_MS).catch(() => {}) // The next round tells it again.
+    for (const { peer } of others)
+      mesh.ask(peer, ARCHIVED, this.status!, ROUND_MS).then(
+        (leastMs) => this.#leastRetentionMs.set(peer, isHost(mesh, peer) ? leastMs : 0),
+        () => {}, // The next round tells it again.
+      )
   }
 }
 
 function toldOf(catalog: Catalog, spans: readonly Span[]) {
   const reach = reachOf(catalog, spans)
-  return { ...reach, gaps: reach.gaps.slice(-GAPS_TOLD), manifest: catalog.newest }
+  const { retentionMs } = catalog.summary ?? {}
+  return {
+    ...reach,
+    gaps: reach.gaps.slice(-GAPS_TOLD),
+    manifest: catalog.newest,
+    retentionDays: retentionMs && retentionMs / DAY_MS,
+  }
 }
 
 function problemOf(error: unknown): string {
   if (error instanceof OtherFormat)
     return `${error.message}, so this mesh writes nothing there. ${error.advice}`
   if (!(error instanceof BadObject)) return reasonOf(error)
-  const advice = error.mismatch
-    ? 'An address has one key or none: give the peers the one that it was begun with'
-    : 'Put it back'
-  return `${error.message}. ${advice}, or give the mesh another address`
+  return error.mismatch
+    ? `${error.message}. An address has one key or none: give the peers the one that it was begun with, or give the mesh another address`
+    : `${error.message}, in a timeline that has just replaced a damaged one. Another one begins in ten minutes. Check the store, or give the mesh another address`
 }

@@ -95,7 +95,7 @@ export class Lease {
     this.#quietMs = 0
     // The one before stays for readers that have just listed it. The next renewal repeats a removal that fails.
     const old = numbers.filter((each) => each < number - 1)
-    if (old.length > 0) await this.#store.objects.remove(old.map(nameOf)).catch(() => {})
+    if (old.length > 0) void this.#store.objects.remove(old.map(nameOf)).catch(() => {}) // [cleaning-stops-no-upload]
     return true
   }
 

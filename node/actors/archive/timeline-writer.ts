@@ -16,21 +16,28 @@
 //   gone. Otherwise the next archiver would never hear of it.
 // - [timeline-follows-lineage] A mesh that lacks something which its timeline has comes from an old copy of its disks. It
 //   writes nothing, because that would mix two histories. A rescued mesh begins a new timeline, because its origin may still run.
+// - [damage-ends-timeline] A timeline whose marker is damaged, or which cannot grow without an object that is, is followed by a
+//   new one with all that the mesh has. Nothing is written over the damage, because a person may still mend it.
 // - [writer-ends-with-boot] Other peers have archived while this one was taken for dead. They may have removed the manifest
 //   with its next number as too old, so the conditional put would not tell.
 // - [strays-expire] An upload that was cut short leaves objects without a manifest. Usually the next replay comes across
 //   their log. If the registry of that time is gone, they are listed as retired logs, or they would keep erased data for ever.
 // - [horizon-before-removal] A log is removed only after a manifest has given up the moments that need it.
+// - [cleaning-stops-no-upload] No round waits for a removal. A bucket may refuse them for months, or let them hang.
+// - [retention-belongs-to-archive] Each manifest has the retention, and a new timeline inherits it. The option of a peer can
+//   only lengthen it. Otherwise one host that starts without its settings would delete weeks of history.
 
 import {
   type ArchivedLog,
   Catalog,
   manifestsIn,
+  newestSummaryIn,
   type Position,
   type Span,
   type Summary,
 } from '../../../checkpoint/archive/catalog.ts'
 import { inParallel } from '../../../checkpoint/archive/in-parallel.ts'
+import { BadObject } from '../../../checkpoint/archive/parts.ts'
 import {
   CHUNK_BYTES,
   emptyLog,
@@ -41,10 +48,11 @@ import {
   StoredLog,
 } from '../../../checkpoint/archive/stored-log.ts'
 import { idOf, type Timeline, type Timelines } from '../../../checkpoint/archive/timelines.ts'
+import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { BootId, LogKey } from '../../../mesh/ids.ts'
 import { stampAt } from '../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../mesh/registry/types.ts'
-import type { Lack } from '../../api/archive.ts'
+import { type Lack, RETENTION_DAYS, retentionMsOf } from '../../api/archive.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { SegmentUnreachable } from '../storage/read/journal-reader.ts'
@@ -95,7 +103,10 @@ interface Wanted extends Pick<ArchivedLog, 'key' | 'class' | 'ordinal' | 'begunA
 
 export interface TimelineWriterInit extends RuntimeParts {
   readonly timelines: Timelines
-  readonly retentionMs: number
+  /** For an archive whose manifests do not say. */
+  readonly retentionMs: number | undefined
+  /** The number of a timeline in which an earlier writer has met a bad object. */
+  readonly damaged: number | undefined
   /** A long round has made progress. Throws if this peer is not the archiver any more. */
   readonly goOn: () => void
   /** Resolves with whether this mesh has the lease of the archive. */
@@ -109,6 +120,10 @@ export class TimelineWriter {
   restorable: readonly Span[]
   /** The number of a timeline that another mesh has begun since. What this writer adds is only for a person to salvage. */
   readonly later: number | undefined
+  /** As the next manifest will say [retention-belongs-to-archive]. */
+  retentionMs: number
+  /** Why the last cleaning has left something. */
+  uncleaned: string | undefined
   /** What the newest of those moments lacks. */
   lacks: readonly Lack[] = []
   readonly #init: TimelineWriterInit
@@ -136,15 +151,21 @@ export class TimelineWriter {
   #committing: Promise<unknown> = Promise.resolve()
   #checkedAt: number
   #expiredAt = Number.NEGATIVE_INFINITY
+  #isCleaning = false
+  /** The manifests below this number wait for their removal. */
+  #firstNeeded: number | undefined
+  /** Logs whose objects are gone, and which the next manifest drops. */
+  readonly #removed = new Set<LogKey>()
   /** The timelines at this address, as far as they are not known to be removed. */
   #all: readonly Timeline[]
 
   /** Rejects with ForeignArchive [own-timeline-only], Overtaken, OtherFormat, BadObject or StoreUnavailable. */
-  static async open(init: TimelineWriterInit): Promise<TimelineWriter> {
-    const { mesh, clock, timelines } = init
+  static async open(given: TimelineWriterInit): Promise<TimelineWriter> {
+    const { mesh, clock, timelines } = given
     const { meshId, succeeds } = mesh.registry!
     const all = await timelines.all()
-    const last = all.at(-1)
+    const init = { ...given, retentionMs: (await retentionIn(timelines, all)) ?? given.retentionMs }
+    const last = all.findLast((each) => each.meshId !== '')
     const begin = async (): Promise<TimelineWriter> => {
       if (!(await init.renewLease())) throw new ForeignArchive('another mesh') // [own-timeline-only]
       const begun = await timelines.begin(all, { meshId, at: Math.round(clock.wall()) })
@@ -157,15 +178,19 @@ export class TimelineWriter {
         new Catalog(timelines.storeOf(begun)),
       )
     }
-    if (last === undefined || idOf(last) === succeeds) return begin()
+    if (last === undefined || idOf(all.at(-1)!) === succeeds) return begin()
     const own = all.filter((each) => each.meshId === meshId)
     for (const timeline of own.toReversed()) {
       const catalog = await Catalog.read(timelines.storeOf(timeline))
-      // A person may still mend it, so nothing is written over it. But the backup has to go on.
-      if (catalog.summary === undefined && catalog.problems.length > 0 && timeline === last) return begin()
       const terms = await presentTerms(init) // Only now, because the former archiver may have written a moment ago.
       const position = catalog.summary?.position
-      if (continues(terms, position)) return new TimelineWriter(init, terms, all, timeline, catalog)
+      const isUnreadable = catalog.summary === undefined && catalog.problems.length > 0
+      const isDamaged = isUnreadable || all.at(-1)!.damage !== undefined || timeline.number === init.damaged
+      // [damage-ends-timeline]
+      if (continues(terms, position))
+        return isDamaged && timeline === last
+          ? begin()
+          : new TimelineWriter(init, terms, all, timeline, catalog)
       if (timeline === last && position!.generation < terms.generation) return begin()
     }
     throw new ForeignArchive(own.length > 0 ? ANOTHER_HISTORY : `the mesh ${last.meshId.slice(0, 8)}`)
@@ -187,6 +212,7 @@ export class TimelineWriter {
     this.#checkedAt = init.clock.now()
     const { position, spans = [] } = catalog.summary ?? {}
     this.restorable = this.#spans = spans
+    this.retentionMs = init.retentionMs ?? retentionMsOf(RETENTION_DAYS)
     this.#position = position ?? positionOf(terms)
     this.#depth = this.#position.depth
     if (position === undefined) this.#breakUpTo = 'end'
@@ -208,6 +234,7 @@ export class TimelineWriter {
     for (const key of logs) this.#spoiled.add(key)
     this.catalog.beginAnew()
     this.#isRepairing = true
+    this.#checkedAt = Number.NEGATIVE_INFINITY
   }
 
   /**
@@ -228,7 +255,7 @@ export class TimelineWriter {
     this.#wanted = wanted
     if (this.catalog.summary === undefined) await this.#commit() // [position-follows-uploads]
     const due = wanted.filter((log) => this.#isDue(log))
-    await this.#checkStore(due.length > 0)
+    await this.#checkStore(due.length > 0 || this.#isRepairing)
     const unread = new Set<LogKey>()
     await inParallel(due, UPLOADS_AT_ONCE, async (log) => {
       const { key, journal, unneededAt } = log
@@ -255,7 +282,9 @@ export class TimelineWriter {
       before?.ordinal !== cut?.ordinal ||
       before?.blocks !== cut?.blocks
     const isNewSpan = committed.spans.at(-1)?.to === undefined && this.#spans.at(-1)?.to !== undefined
-    if (this.#changed.size > 0 || isBehind || isNewSpan || this.catalog.isBaseWanted) await this.#commit()
+    const hasChanged =
+      this.#changed.size + this.#removed.size > 0 || committed.retentionMs !== this.retentionMs
+    if (hasChanged || isBehind || isNewSpan || this.catalog.isBaseWanted) await this.#commit()
     this.restorable = this.#spans
     const short = new Map<LogKey, Short>()
     for (const journal of table.journals.values()) {
@@ -466,20 +495,29 @@ export class TimelineWriter {
     return newest
   }
 
-  #commit(removed: readonly LogKey[] = []): Promise<void> {
+  #commit(): Promise<void> {
     const commit = async (): Promise<void> => {
-      const { catalog } = this
+      const { catalog, retentionMs } = this
+      const removed = [...this.#removed]
       const { meshId, clockSteps } = this.#replay.table!
-      const summary: Summary = { meshId, clockSteps, spans: this.#spans, position: this.#position }
+      const summary: Summary = {
+        meshId,
+        clockSteps,
+        spans: this.#spans,
+        position: this.#position,
+        retentionMs,
+      }
       const [changed, isBase, [formerBase]] = [[...this.#changed.values()], catalog.isBaseDue, catalog.chain]
       this.#uncommittedBytes = 0
       this.#checkBoot()
       if (!(await catalog.commit(summary, changed, removed))) throw new Overtaken()
       for (const log of changed) if (this.#changed.get(log.key) === log) this.#changed.delete(log.key)
+      for (const key of removed) this.#removed.delete(key)
+      if (!isBase) return
       // The former base stays, in case the new one gets damaged.
-      if (isBase && formerBase !== undefined) await catalog.removeManifestsBelow(formerBase)
-      else if (isBase && this.#isRepairing) await catalog.removeManifestsBelow(catalog.newest)
-      if (isBase) this.#isRepairing = false
+      this.#firstNeeded = formerBase ?? (this.#isRepairing ? catalog.newest : this.#firstNeeded)
+      this.#expiredAt = Number.NEGATIVE_INFINITY
+      this.#isRepairing = false
     }
     const done = this.#committing.then(commit)
     this.#committing = done.catch(() => {})
@@ -494,29 +532,23 @@ export class TimelineWriter {
   async #checkStore(isWriting: boolean): Promise<void> {
     const { clock, timelines } = this.#init
     const isDue = isWriting && clock.now() - this.#checkedAt >= CHECK_MS
-    const marker = isDue || timelines.isMounted ? await timelines.find(this.timeline) : 'same'
-    if (marker === 'other') throw new Overtaken()
-    if (marker === 'same' && !isDue) return
+    if ((isDue || timelines.isMounted) && !(await timelines.has(this.timeline))) throw new Overtaken()
+    if (!isDue) return
     const present = new Set(await manifestsIn(this.catalog.store))
-    const [base] = this.catalog.chain
     if (!this.catalog.chain.every((n) => present.has(n))) this.catalog.beginAnew()
     const numbers = await timelines.numbers()
     if (this.later === undefined && numbers.some((number) => number > this.timeline.number))
       throw new Overtaken()
-    if (!numbers.includes(this.timeline.number)) {
-      // If the first manifests are gone too, all was deleted, and only what has been written since is left.
-      if (!present.has(base ?? 0)) await timelines.remove(this.timeline)
-      throw new Overtaken()
-    }
     this.#checkedAt = clock.now()
   }
 
+  /** Gives up the moments beyond the retention, and begins to remove what nothing needs any more. */
   async #expire(): Promise<void> {
-    const { clock, retentionMs, timelines } = this.#init
-    const { catalog } = this
+    const { clock, timelines } = this.#init
+    const { catalog, retentionMs } = this
     const [now, newest] = [clock.wall(), newestCut(this.#spans)]
-    if (newest === undefined || Math.abs(now - this.#expiredAt) < Math.min(EXPIRY_MS, retentionMs / 10))
-      return
+    const isDue = Math.abs(now - this.#expiredAt) >= Math.min(EXPIRY_MS, retentionMs / 10)
+    if (newest === undefined || !isDue || this.#isCleaning) return
     const horizon = Math.min(
       newest.stamp,
       stampAt(this.#replay.table!.clockSteps, Math.floor(now - retentionMs)),
@@ -527,18 +559,45 @@ export class TimelineWriter {
     if (expired.length > 0) {
       this.#spans = spansFrom(this.#spans, horizon)
       await this.#commit() // [horizon-before-removal]
-      await inParallel(expired, UPLOADS_AT_ONCE, (key) => catalog.store.removeAll(pathOf(key)))
-      await this.#commit(expired)
     }
     const old = this.#all.filter(
       ({ number, at }) => number <= this.timeline.number && at <= now - retentionMs,
     )
-    for (const former of old.slice(0, -1)) {
+    const removeLog = (key: LogKey) => async () => {
+      await catalog.store.removeAll(pathOf(key))
+      this.#removed.add(key)
+    }
+    const removeTimeline = (former: Timeline) => async () => {
       await timelines.remove(former)
       this.#all = this.#all.filter((each) => each !== former)
     }
+    const first = this.#firstNeeded
+    const removeManifests = async () => {
+      if (first !== undefined) await catalog.removeManifestsBelow(first)
+      if (this.#firstNeeded === first) this.#firstNeeded = undefined
+    }
     this.#expiredAt = now
+    void this.#clean([removeManifests, ...expired.map(removeLog), ...old.slice(0, -1).map(removeTimeline)])
   }
+
+  /** [cleaning-stops-no-upload]. Never rejects. The next expiry repeats what has failed. */
+  async #clean(removals: readonly (() => Promise<void>)[]): Promise<void> {
+    this.#isCleaning = true
+    const failures = await inParallel(removals, UPLOADS_AT_ONCE, (remove) =>
+      remove().then(() => undefined, reasonOf),
+    )
+    this.uncleaned = failures.find((why) => why !== undefined)
+    this.#isCleaning = false
+  }
+}
+
+/** That of the newest timeline with a manifest that can be read [retention-belongs-to-archive]. */
+async function retentionIn(timelines: Timelines, all: readonly Timeline[]): Promise<number | undefined> {
+  for (const timeline of all.toReversed()) {
+    const summary = await newestSummaryIn(timelines.storeOf(timeline))
+    if (!(summary instanceof BadObject) && summary) return summary.retentionMs
+  }
+  return undefined
 }
 
 const newestCut = (spans: readonly Span[]) => spans.findLast(({ to }) => to !== undefined)?.to

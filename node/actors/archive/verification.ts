@@ -68,6 +68,7 @@ class Verification {
     const known = timeline?.number === this.#options.timeline ? this.#options.manifest : 0
     const manifests = await catalog.verifyManifests(Math.max(known ?? 0, timeline ? 0 : 1))
     for (const { object, why } of [...catalog.problems, ...manifests.problems]) this.problems.set(object, why)
+    if (timeline?.damage) this.problems.set(timeline.damage.object, timeline.damage.why)
     if (summary && timeline && summary.meshId !== timeline.meshId)
       this.problems.set(`timelines/${timeline.number}`, 'names another mesh than its manifests')
 

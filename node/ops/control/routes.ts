@@ -79,6 +79,7 @@ export type ControlledNode = Pick<
   | 'backup'
   | 'verifyArchive'
   | 'takeOverArchive'
+  | 'setArchiveRetention'
   | 'restoreActors'
   | 'importActor'
   | 'rescueRegistry'
@@ -326,6 +327,9 @@ export const ROUTES = {
   ),
   'POST /v1/backup': operation(backup, COPY_MS, (node, { file, key }) => node.backup(file, keyOption(key))),
   'POST /v1/archive/take-over': operation({}, GIVE_UP_MS, (node) => node.takeOverArchive()),
+  'POST /v1/archive/retention': operation({ days: number }, GIVE_UP_MS, (node, { days }) =>
+    node.setArchiveRetention(days),
+  ),
   /** For the dashboard, which may neither name a source nor touch more than one actor. */
   'POST /v1/restore-record': operation(
     { ...actor, record: positive },

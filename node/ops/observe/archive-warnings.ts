@@ -64,6 +64,7 @@ export class ArchiveWarnings {
       ...behind(registry, status, isLate),
       ...(isLate ? firstUpload(status) : []),
       ...lacking(status),
+      ...uncleaned(status),
       ...this.#newGaps(status, this.#since, now),
       ...this.#disagreements(registry, now),
     ]
@@ -164,6 +165,18 @@ const lacking = (status: ArchiveStatus | undefined): readonly Warning[] =>
           code: 'ARCHIVE_LACKS',
           text: `the archive goes on, but lacks ${lacksText(status.lacks)}. Start the lost peers again, or give their data up with "mesh rescue"`,
           over: 'the newest moment of the archive is whole again',
+        },
+      ]
+
+const uncleaned = (status: ArchiveStatus | undefined): readonly Warning[] =>
+  status?.uncleaned === undefined
+    ? []
+    : [
+        {
+          key: 'archive not cleaned',
+          code: 'ARCHIVE_NOT_CLEANED',
+          text: `expired objects stay in the archive ${status.address}, also those with erased data: ${status.uncleaned}. The upload goes on. Let the mesh delete there`,
+          over: 'expired objects are deleted from the archive again',
         },
       ]
 

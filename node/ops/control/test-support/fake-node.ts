@@ -318,6 +318,9 @@ export class FakeNode implements MeshNode {
   async takeOverArchive(): Promise<void> {
     this.asked.push('take the archive over')
   }
+  async setArchiveRetention(days: number): Promise<void> {
+    this.asked.push(`keep the archive for ${days} days`)
+  }
   async restoreActors(
     type: string,
     { onProgress: _, ...options }: RestoreActorsOptions,
