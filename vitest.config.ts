@@ -65,7 +65,7 @@ const IN_CONTEXT = ['node/peer/other-realm.test.ts']
 /** The adapters, `mesh dev` and the examples. They run each week, and before a release. */
 const INTEGRATIONS = [
   'test/better-auth/*.test.ts',
-  'node/adapters/langgraph/{saver,saver.real,validation}.test.ts',
+  'node/adapters/langgraph/{runs,saver,saver.real,validation}.test.ts',
   'node/adapters/{process-peer,next/runtime}.test.ts',
   'cli/dev.test.ts',
   'examples/{basket,chat,examples,postgres-table,starter,tracker,training,tutorial,workflows}.test.ts',

@@ -41,6 +41,7 @@ beforeAll(async () => {
   installed = await install(app, ROOT, [
     '@types/node',
     '@better-auth/core',
+    '@langchain/core',
     '@langchain/langgraph-checkpoint',
     '@opentelemetry/api',
   ])

@@ -4,6 +4,7 @@
 //   LangGraphRecord    a checkpoint       its values name chunks (chunks.ts)
 //                      a task's writes    the same; they can arrive before their checkpoint
 //                      a chunk
+//                      a run              whether it has taken its input, and its result (runs.ts)
 //
 // A thread gets a random generation with its first write, and its records are named and indexed by that. `deleteThread` may
 // have to delete a million records, which no transaction can. So it drops the generation, which hides all of them at once,
@@ -11,8 +12,10 @@
 //
 // - [chunks-of-one-generation] A write that relies on stored chunks is refused if their generation has been dropped.
 // - [sweep-outlives-caller] The change that drops a generation also sets the alarm that deletes its records.
+// - [newest-attempt-writes] An attempt at a run can write only until anybody else begins or writes. So a host that was replaced
+//   stores nothing after its successor has looked, and a run goes on only from its own checkpoint.
 
-import { Actor, type ActorClass, index } from '../../index.ts'
+import { Actor, type ActorClass, index, StateError } from '../../index.ts'
 import { type Chunk, hashOf, type StoredValue } from './chunks.ts'
 
 /** Few enough for the five seconds of a transaction on a busy machine. */
@@ -57,7 +60,15 @@ export interface ChunkRecord {
   readonly chunk: Chunk
 }
 
-export type AnyRecord = CheckpointRecord | TaskRecord | ChunkRecord
+export interface RunRecord {
+  readonly kind: 'run'
+  readonly thread: string
+  readonly run: string
+  readonly isTaken: boolean
+  readonly result?: StoredValue
+}
+
+export type AnyRecord = CheckpointRecord | TaskRecord | ChunkRecord | RunRecord
 
 export interface RecordState {
   generation: string
@@ -72,6 +83,7 @@ export const checkpointName = (generation: string, { namespace, id }: Address): 
 
 function nameOf(generation: string, record: AnyRecord): string {
   if (record.kind === 'chunk') return chunkName(generation, record.hash)
+  if (record.kind === 'run') return hashOf([generation, record.run])
   if (record.kind === 'checkpoint') return checkpointName(generation, record)
   return hashOf([generation, record.namespace, record.id, record.task])
 }
@@ -111,6 +123,13 @@ export class LangGraphRecord extends Actor<RecordState> {
       record.kind === 'task' ? { ...record, writes: merged(earlier, record.writes) } : record
   }
 
+  /** Returns the record of that run, which is `fresh` at its first attempt. */
+  begin(generation: string, fresh: RunRecord): RunRecord {
+    if (this.state.record?.kind === 'run') return this.state.record
+    this.store(generation, fresh)
+    return fresh
+  }
+
   discard(): void {
     this.context.deleteSelf()
   }
@@ -127,13 +146,21 @@ interface ThreadState {
   generation: string | undefined
   /** The generations that still have records to delete. */
   dropped: string[]
+  /** The attempt that may write [newest-attempt-writes]. */
+  writer?: { run: string; token: string }
+}
+
+export interface Begun {
+  readonly generation: string
+  readonly record: RunRecord
+  readonly token: string
 }
 
 export class LangGraphThread extends Actor<ThreadState> {
   static readonly actorName = 'LangGraphThread'
   static readonly options = {
     readOnly: ['generation'],
-    transactions: ['write', 'sweep'],
+    transactions: ['begin', 'write', 'sweep'],
     retry: { attempts: Number.POSITIVE_INFINITY },
   } as const
   override state: ThreadState = { generation: undefined, dropped: [] }
@@ -142,8 +169,35 @@ export class LangGraphThread extends Actor<ThreadState> {
     return this.state.generation
   }
 
+  /** Begins an attempt, unless the run has its result. Throws StateError if another run has overtaken it. */
+  async begin(thread: string, run: string): Promise<Begun> {
+    this.state.generation ??= this.context.randomUUID()
+    const { generation } = this.state
+    const fresh: RunRecord = { kind: 'run', thread, run, isTaken: false }
+    const record = await this.#record(nameOf(generation, fresh)).begin(generation, fresh)
+    const token = this.context.randomUUID()
+    if (record.result === undefined) {
+      if (record.isTaken && this.state.writer?.run !== run)
+        throw new StateError(
+          `the thread "${thread}" has the input of this run, but another run has overtaken it before its end. Read the thread with getState, and ask again with a new call if an answer is missing`,
+        )
+      this.state.writer = { run, token }
+    }
+    return { generation, record, token }
+  }
+
   /** Returns the generation that has the records now, or undefined if it refuses them ([chunks-of-one-generation]). */
-  async write(records: readonly AnyRecord[], reliesOn: string | undefined): Promise<string | undefined> {
+  async write(
+    records: readonly AnyRecord[],
+    reliesOn: string | undefined,
+    token?: string,
+  ): Promise<string | undefined> {
+    // [newest-attempt-writes]
+    if (token === undefined) delete this.state.writer
+    else if (token !== this.state.writer?.token)
+      throw new StateError(
+        'this run ends, because its thread was deleted or changed by another. Make all runs of a thread in one actor, where they take turns',
+      )
     if (reliesOn !== undefined && reliesOn !== this.state.generation) return undefined
     this.state.generation ??= this.context.randomUUID()
     const { generation } = this.state
@@ -156,6 +210,7 @@ export class LangGraphThread extends Actor<ThreadState> {
   drop(): void {
     if (this.state.generation !== undefined) this.state.dropped.push(this.state.generation)
     this.state.generation = undefined
+    delete this.state.writer
     this.#planSweep() // [sweep-outlives-caller]
   }
 

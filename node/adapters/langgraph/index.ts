@@ -9,4 +9,5 @@
 import '#node-version'
 
 export { langGraphActors } from './actors.ts'
+export type { OnceOptions } from './runs.ts'
 export { MeshSaver } from './saver.ts'

@@ -11,7 +11,7 @@ import {
 } from '@langchain/langgraph-checkpoint'
 import { expect, onTestFinished, test } from 'vitest'
 import { createTestMesh, everyCrash } from '../../../testnet/in-process/index.ts'
-import { Actor, type ChannelMessages, type IndexQuery, type MeshNode } from '../../index.ts'
+import type { ChannelMessages, IndexQuery, MeshNode } from '../../index.ts'
 import { type LangGraphRecord, LangGraphThread, threadName } from './actors.ts'
 import { langGraphActors, MeshSaver } from './index.ts'
 import {
@@ -30,8 +30,8 @@ import {
 
 const options = { peers: 3, actors: langGraphActors }
 
-async function start(actors = {}) {
-  const mesh = await createTestMesh({ ...options, actors: { ...langGraphActors, ...actors } })
+async function start() {
+  const mesh = await createTestMesh(options)
   onTestFinished(() => mesh.close())
   return { mesh, saver: new MeshSaver(mesh.node) }
 }
@@ -293,31 +293,6 @@ test('a crash of host and caller at any record leaves a whole checkpoint or no a
   })
   expect(outcomes).toEqual(new Set(['undefined', 'string']))
 }, 180_000)
-
-test('[saver-calls-stand-alone] a graph in a method goes on when the method runs again', async () => {
-  const steps: number[] = []
-  const stuck = Promise.withResolvers<void>()
-  class Agent extends Actor {
-    async run(): Promise<void> {
-      const graph = counting(
-        4,
-        (step) => steps.push(step) === 3 && new Promise(() => stuck.resolve()),
-      ).compile({
-        checkpointer: new MeshSaver(mesh.node),
-      })
-      await graph.invoke(steps.length === 0 ? { log: [] } : null, { ...on('t'), durability: 'sync' })
-    }
-  }
-  const { mesh, saver } = await start({ Agent })
-  await mesh.node.createActor(Agent, 'a')
-  const agent = mesh.actor(Agent, 'a')
-  await Promise.all([
-    agent.with({ timeoutMs: 600_000 }).run(),
-    stuck.promise.then(() => mesh.crash(mesh.hostOf(agent))),
-  ])
-  expect(steps).toEqual([0, 1, 2, 2, 3])
-  expect((await saver.get(on('t')))?.channel_values.log).toEqual([0, 1, 2, 3].map(entry))
-})
 
 test('a run reads its state once, and its further steps read none of it', async () => {
   const { mesh, saver } = await start()

@@ -1,4 +1,4 @@
-// Translates between LangGraph's checkpoints and the records of threads.ts. Only this file knows LangGraph.
+// Translates between LangGraph's checkpoints and the records of threads.ts. Only this file and runs.ts know LangGraph.
 
 import { isDeepStrictEqual } from 'node:util'
 import {
@@ -20,6 +20,15 @@ import {
 import { BadInputError, type MeshNode } from '../../index.ts'
 import type { Address, TaskRecord } from './actors.ts'
 import { ChunkSet, type StoredValue } from './chunks.ts'
+import {
+  attemptOn,
+  type GraphMethod,
+  isUsedAnswer,
+  type OnceOptions,
+  type RunStore,
+  refuseRepeatableWrite,
+  runOnce,
+} from './runs.ts'
 import { type Found, GraphThreads, type Search, valuesOf } from './threads.ts'
 
 type GraphConfig = CheckpointTuple['config']
@@ -42,6 +51,35 @@ export class MeshSaver extends BaseCheckpointSaver {
         'MeshSaver needs a node, also inside an actor: write new MeshSaver(await createNode(…))',
       )
     this.#threads = new GraphThreads(node)
+  }
+
+  /**
+   * For a graph that runs in a method: `saver.once(graph).invoke(input, config)`. If the method runs again, the run goes on
+   * from its last checkpoint, or gives its stored result. Rejects with StateError if another run has overtaken it, and with
+   * BadInputError if the graph has static breakpoints, or the call makes a second run of that `name` on the thread.
+   */
+  once<Graph extends Record<'invoke', unknown>>(
+    graph: Graph,
+    options: OnceOptions = {},
+  ): Pick<Graph, GraphMethod & keyof Graph> {
+    const store: RunStore = {
+      threadOf,
+      begin: async (thread, run) => {
+        const begun = await this.#threads.begin(thread, run)
+        const { isTaken, result } = begun.record
+        if (result === undefined) return { token: begun.token, isTaken }
+        const chunks = await this.#threads.chunks(begun, [result])
+        // Without its chunks, the thread has been deleted, and the run is a new one.
+        return chunks ? { result: await this.#load(result, chunks) } : store.begin(thread, run)
+      },
+      finish: async (attempt, outputs) => {
+        const { thread, run } = attempt
+        const chunks = new ChunkSet()
+        const result = await this.#dump(outputs, chunks)
+        await this.#threads.write({ kind: 'run', thread, run, isTaken: true, result }, chunks, attempt)
+      },
+    }
+    return runOnce(store, graph, options) as Pick<Graph, GraphMethod & keyof Graph>
   }
 
   /** The checkpoint with the `checkpoint_id`, or else the latest one. */
@@ -78,6 +116,7 @@ export class MeshSaver extends BaseCheckpointSaver {
     metadata: CheckpointMetadata,
     newVersions: ChannelVersions,
   ): Promise<GraphConfig> {
+    refuseRepeatableWrite()
     const address = addressOf(config, checkpoint.id)
     const parent = searchOf(config).id
     // An unchanged channel comes from an earlier checkpoint, so a first one has none. We take the value as it is given:
@@ -95,12 +134,14 @@ export class MeshSaver extends BaseCheckpointSaver {
     await this.#threads.write(
       { kind: 'checkpoint', ...address, parent, frame, metadata: stored, channels },
       chunks,
+      attemptOn(address.thread),
     )
     return configOf(address)
   }
 
   /** Stores all these writes of a task, or none. */
   async putWrites(config: GraphConfig, writes: PendingWrite[], taskId: string, taskPath = ''): Promise<void> {
+    refuseRepeatableWrite()
     const address = addressOf(config, searchOf(config).id)
     const chunks = new ChunkSet()
     const stored = await Promise.all(
@@ -111,7 +152,11 @@ export class MeshSaver extends BaseCheckpointSaver {
         value: await this.#dump(value, chunks),
       })),
     )
-    await this.#threads.write({ kind: 'task', ...address, task: taskId, writes: stored }, chunks)
+    await this.#threads.write(
+      { kind: 'task', ...address, task: taskId, writes: stored },
+      chunks,
+      attemptOn(address.thread),
+    )
   }
 
   /** Hides the whole thread at once, and resolves when its actors are deleted. If this process dies, the mesh finishes that. */
@@ -167,7 +212,8 @@ export class MeshSaver extends BaseCheckpointSaver {
   #writes(tasks: readonly TaskRecord[], chunks: ChunkSet): Promise<CheckpointPendingWrite[]> {
     return Promise.all(
       tasks
-        .flatMap(({ task, writes }) => writes.map((write) => ({ task, ...write })))
+        .flatMap(({ thread, task, writes }) => writes.map((write) => ({ thread, task, ...write })))
+        .filter(({ thread, task, channel }) => !isUsedAnswer(thread, task, channel))
         .sort((a, b) => compareWritesSortKeys([a.path, a.task, a.slot], [b.path, b.task, b.slot]))
         .map(
           async ({ task, channel, value }): Promise<CheckpointPendingWrite> => [

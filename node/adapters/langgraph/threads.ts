@@ -16,6 +16,7 @@ import type { MeshNode } from '../../index.ts'
 import {
   type Address,
   type AnyRecord,
+  type Begun,
   type CheckpointRecord,
   type ChunkRecord,
   checkpointName,
@@ -24,11 +25,13 @@ import {
   LangGraphThread,
   RECORDS_PER_TRANSACTION,
   type RecordState,
+  type RunRecord,
   scopeOf,
   type TaskRecord,
   threadName,
 } from './actors.ts'
 import { ChunkSet, childrenOf, type StoredValue } from './chunks.ts'
+import { type RunAttempt, takesInput } from './runs.ts'
 
 /** With the largest chunks, an answer has 4 MiB. */
 const CHUNKS_PER_QUERY = 256
@@ -49,34 +52,44 @@ export interface Search {
   readonly before?: string | undefined
 }
 
-export const valuesOf = (record: CheckpointRecord | TaskRecord): StoredValue[] =>
-  record.kind === 'task'
-    ? record.writes.map(({ value }) => value)
-    : [record.frame, record.metadata, ...record.channels.map(([, value]) => value)]
+type Written = CheckpointRecord | TaskRecord | RunRecord
+
+export function valuesOf(record: Written): StoredValue[] {
+  if (record.kind === 'run') return record.result === undefined ? [] : [record.result]
+  if (record.kind === 'task') return record.writes.map(({ value }) => value)
+  return [record.frame, record.metadata, ...record.channels.map(([, value]) => value)]
+}
 
 interface Waiting {
-  readonly record: CheckpointRecord | TaskRecord
+  readonly record: Written
   readonly chunks: ChunkSet
   readonly resolve: (stored: Promise<void>) => void
 }
 
 export class GraphThreads {
   readonly #node: MeshNode
-  /** For each thread with a write under way. */
-  readonly #waiting = new Map<string, Waiting[]>()
+  /** For each attempt with a write under way, and each thread with one of no attempt. */
+  readonly #waiting = new Map<RunAttempt | string, Waiting[]>()
+  /** The attempts that have stored that their input is taken. */
+  readonly #taken = new WeakSet<RunAttempt>()
 
   constructor(node: MeshNode) {
     this.#node = node
   }
 
   /** Writes that come while one of their thread is under way go together. Thousands of parallel tasks would time out otherwise. */
-  write(record: CheckpointRecord | TaskRecord, chunks: ChunkSet): Promise<void> {
-    const isIdle = !this.#waiting.has(record.thread)
-    const queue = this.#waiting.get(record.thread) ?? []
-    this.#waiting.set(record.thread, queue)
+  write(record: Written, chunks: ChunkSet, attempt: RunAttempt | undefined): Promise<void> {
+    const writer = attempt ?? record.thread
+    const isIdle = !this.#waiting.has(writer)
+    const queue = this.#waiting.get(writer) ?? []
+    this.#waiting.set(writer, queue)
     const written = new Promise<void>((resolve) => queue.push({ record, chunks, resolve }))
-    if (isIdle) void this.#drain(record.thread, queue)
+    if (isIdle) void this.#drain(record.thread, attempt, queue)
     return written
+  }
+
+  begin(thread: string, run: string): Promise<Begun> {
+    return outside(() => this.#thread(thread).begin(thread, run))
   }
 
   async delete(thread: string): Promise<void> {
@@ -127,7 +140,10 @@ export class GraphThreads {
    * The last read for a checkpoint. Undefined if its thread has been deleted, because the sweep may then have taken a part
    * of what this or an earlier read was to find.
    */
-  async chunks({ generation, record }: Found, values: readonly StoredValue[]): Promise<ChunkSet | undefined> {
+  async chunks(
+    { generation, record }: Found | Begun,
+    values: readonly StoredValue[],
+  ): Promise<ChunkSet | undefined> {
     const chunks = new ChunkSet()
     await descend(values, async (hashes) => {
       const names = hashes.map((hash) => chunkName(generation, hash))
@@ -139,17 +155,17 @@ export class GraphThreads {
     return generation === (await this.#generation(record.thread)) ? chunks : undefined
   }
 
-  async #drain(thread: string, queue: Waiting[]): Promise<void> {
+  async #drain(thread: string, attempt: RunAttempt | undefined, queue: Waiting[]): Promise<void> {
     while (queue.length > 0) {
       const group = queue.splice(0)
-      const stored = outside(() => this.#store(thread, group)) // [saver-calls-stand-alone]
+      const stored = outside(() => this.#store(thread, attempt, group)) // [saver-calls-stand-alone]
       for (const { resolve } of group) resolve(stored)
       await Promise.allSettled([stored])
     }
-    this.#waiting.delete(thread)
+    this.#waiting.delete(attempt ?? thread)
   }
 
-  async #store(thread: string, group: readonly Waiting[]): Promise<void> {
+  async #store(thread: string, attempt: RunAttempt | undefined, group: readonly Waiting[]): Promise<void> {
     const records = group.map(({ record }) => record)
     const chunks = new ChunkSet()
     for (const each of group) for (const [hash, chunk] of each.chunks.byHash) chunks.byHash.set(hash, chunk)
@@ -157,8 +173,11 @@ export class GraphThreads {
     const missing = await this.#missing(generation, records.flatMap(valuesOf), chunks)
     const inOrder: AnyRecord[] = [...missing, ...records] // [chunks-before-their-users]
     for (const batch of batchesOf(inOrder, RECORDS_PER_TRANSACTION)) {
-      generation = await this.#thread(thread).write(batch, generation)
-      if (generation === undefined) return this.#store(thread, group) // The thread was deleted meanwhile.
+      const takes = attempt !== undefined && !this.#taken.has(attempt) && takesInput(attempt, batch)
+      if (takes) batch.push({ kind: 'run', thread, run: attempt.run, isTaken: true }) // [input-taken-with-its-effect]
+      generation = await this.#thread(thread).write(batch, generation, attempt?.token)
+      if (generation === undefined) return this.#store(thread, attempt, group) // The thread was deleted meanwhile.
+      if (takes) this.#taken.add(attempt)
     }
   }
 
