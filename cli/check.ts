@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path'
 import { typeOfActor } from '../mesh/ids.ts'
 import { Findings } from '../node/actors/check/findings.ts'
 import type { Outline } from '../node/actors/check/rows.ts'
+import { refuseOtherOwner } from '../node/peer/directory/ownership.ts'
 import { type KeyOptions, readerKeyOf } from './helpers/archive-text.ts'
 import { checkText } from './helpers/check-text.ts'
 import { ReleaseThread, type StatesToTry } from './helpers/check-thread.ts'
@@ -117,7 +118,9 @@ async function check(run: Run, directory: string, start: StartRelease): Promise<
 /** The key is never stored, so the file is of no use if a killed command leaves it behind. */
 async function backUp(run: Run, directory: string): Promise<Backup> {
   const [file, key] = [join(directory, 'states.mesh'), randomBytes(32).toString('hex')]
-  await run.services.control(run.options().dataDir).send('POST /v1/backup', { file, key })
+  const { dataDir } = run.options()
+  await refuseOtherOwner(resolve(run.io.cwd, dataDir)) // Its peer could not write into `directory`.
+  await run.services.control(dataDir).send('POST /v1/backup', { file, key })
   return { url: file, key }
 }
 

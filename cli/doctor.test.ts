@@ -7,10 +7,10 @@ import { cli, fakeNode, tempDir } from './test-support/run-cli.ts'
 test('it names damaged files: a warning if the next start repairs them, else a problem', async () => {
   const dir = tempDir()
   const doctor = () => cli(['doctor', '--data-dir', dir])
-  writeFileSync(join(dir, 'listen.json'), '{"127.0')
+  writeFileSync(join(dir, 'listen.info'), '{"127.0')
   expect(await doctor()).toMatchObject({
     code: 0,
-    out: expect.stringMatching(/warning +files: .+listen.json is damaged/),
+    out: expect.stringMatching(/warning +files: .+listen.info is damaged/),
   })
   writeFileSync(join(dir, 'identity.key'), 'garbage')
   expect(await doctor()).toMatchObject({

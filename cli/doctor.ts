@@ -11,6 +11,7 @@ import type { ControlError } from '../node/ops/control/wire.ts'
 import { inSentences, relaysInSentences } from '../node/ops/observe/link-sentences.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { timeSync, watchDisk } from '../node/peer/directory/disk-probe.ts'
+import { otherOwnerOf } from '../node/peer/directory/ownership.ts'
 import { importNative } from '../node/peer/platform/native.ts'
 import { glibcProblem, thisSystem } from '../node/peer/platform/system.ts'
 import type { CommandSpec } from './helpers/command.ts'
@@ -84,6 +85,16 @@ async function checkAddon(): Promise<Check> {
 }
 
 async function checkDataDir(dataDir: string): Promise<readonly Check[]> {
+  const refusal = await otherOwnerOf(dataDir, true)
+  // Root can still ask the server, but must not try its files [only-owner-writes].
+  if (refusal !== undefined)
+    return [
+      {
+        name: 'data directory',
+        state: process.geteuid?.() === 0 ? 'warning' : 'problem',
+        text: refusal.message,
+      },
+    ]
   try {
     await refuseOtherFormat(dataDir)
   } catch (error) {

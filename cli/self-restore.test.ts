@@ -78,7 +78,7 @@ test('whoever is killed during the restore or just after it, there is one mesh, 
   await eventually(() => expect(logs).toEqual(PEERS.map(() => expect.stringContaining('is up'))))
   expect(logs.join()).not.toContain('so it restores')
   const meshes = PEERS.map(
-    (peer) => /"id": ?"(\w+)"/.exec(readFileSync(join(dirOf(peer), 'peer.json'), 'utf8'))![1],
+    (peer) => /"id": ?"(\w+)"/.exec(readFileSync(join(dirOf(peer), 'peer.info'), 'utf8'))![1],
   )
   const caller = await createNode({
     dataDir: join(root, 'caller'),

@@ -26,7 +26,7 @@ test('services are closed with their node, and after a start that has failed', a
   let closed = 0
   const services = () => ({ [Symbol.asyncDispose]: async () => void closed++ })
   const node = await createNode({ dataDir, services })
-  const inFile = createNode({ dataDir: join(dataDir, 'peer.json'), services })
+  const inFile = createNode({ dataDir: join(dataDir, 'peer.info'), services })
   await expect(inFile).rejects.toMatchObject({ code: 'DATA_DIR_UNREADABLE' })
   expect(closed).toBe(1)
   await node.leave()

@@ -21,12 +21,12 @@ const FILES = [
   'store/hard-state',
   'store/hard-state.copy',
   'store/lengths',
-  'store/place.json',
+  'store/place.info',
   'identity.key',
   'mesh.secret',
-  'peer.json',
-  'access.json',
-  'listen.json',
+  'peer.info',
+  'access.info',
+  'listen.info',
 ]
 const ACTOR = ['Ledger', 'a'] as const
 /** The time that the two replicas have to recover the actor by themselves, rightly or wrongly. */
@@ -75,7 +75,7 @@ class Mesh {
 
   static async found(teardown: Trial['teardown']): Promise<Mesh> {
     const actors = new URL('./ledger.ts', import.meta.url).href
-    // Only a peer that chooses its own port has a listen.json.
+    // Only a peer that chooses its own port has a listen.info.
     const peer = () => ({ listen: ['127.0.0.1:0'] })
     const mesh = new Mesh(await createTestnet(3, { teardown, actors, peer }))
     await mesh.#add(0, 0)

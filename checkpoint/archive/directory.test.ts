@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { mkdir, readdir, stat, symlink, truncate, utimes, writeFile } from 'node:fs/promises'
+import { chown, mkdir, readdir, stat, symlink, truncate, utimes, writeFile } from 'node:fs/promises'
 import { join, sep } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { temporaryDirectory } from '../store/test-support/temporary-directory.ts'
@@ -23,7 +23,7 @@ describe.each([true, false])('a directory, with hard links: %s', (hasLinks) => {
     return () => new DirectoryObjects(path, { hasLinks })
   })
 
-  test('only a put creates it; its files are private, and nothing stays after the last object', async () => {
+  test('only a put creates it; its files are private, and only a .gitignore stays after the last object', async () => {
     const top = await temporaryDirectory()
     const store = new DirectoryObjects(join(top, 'archive'), { hasLinks })
     await Promise.all([store.get('a/b'), store.list(''), store.remove(['a/b'])])
@@ -34,8 +34,16 @@ describe.each([true, false])('a directory, with hard links: %s', (hasLinks) => {
     await store.remove(['a/b/c'])
     expect(await readdir(join(store.address, 'a'))).toEqual(['d'])
     await store.remove(['a/d'])
-    expect(await readdir(store.address)).toEqual([])
+    expect(await readdir(store.address)).toEqual(['.gitignore'])
   })
+})
+
+test.runIf(process.geteuid?.() === 0)('root adds nothing to the archive of another user', async () => {
+  const path = await temporaryDirectory()
+  await new DirectoryObjects(path).put('a/b', BYTES)
+  await chown(join(path, 'a'), 65_534, 65_534)
+  await expect(new DirectoryObjects(path).put('c/d', BYTES)).rejects.toThrow('belongs to the user 65534')
+  expect(await readdir(path)).toEqual(['a'])
 })
 
 test('foreign files stay; leftovers of writers go when they are old; neither is listed', async () => {

@@ -8,7 +8,19 @@
 
 import { createHash, randomUUID } from 'node:crypto'
 import { constants } from 'node:fs'
-import { link, lstat, mkdir, opendir, readdir, rename, rm, rmdir, stat, unlink } from 'node:fs/promises'
+import {
+  link,
+  lstat,
+  mkdir,
+  opendir,
+  readdir,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  unlink,
+  writeFile,
+} from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { codeOf, reasonOf } from '../store/errors.ts'
@@ -49,6 +61,7 @@ export class DirectoryObjects implements ObjectStore {
   readonly #requests: TimedRequests
   readonly #isExpendable: boolean
   #wasThere = false
+  #isOwn = false
   #hasLinks: boolean
   #sweptAt = Number.NEGATIVE_INFINITY
 
@@ -78,6 +91,7 @@ export class DirectoryObjects implements ObjectStore {
       const draft = this.#unfinished(randomUUID())
       try {
         await writeSynced(draft, bytes)
+        if (!this.#isOwn) await this.#refuseOtherOwner(draft)
         const isNew = await this.#publish(draft, path)
         // Also if another writer has made the object or its directories: it may have been killed before its syncs.
         await syncUpwards(dirname(path), this.address)
@@ -174,9 +188,24 @@ export class DirectoryObjects implements ObjectStore {
         throw new StoreUnavailable('it has vanished. Mount its disk, or create it to begin anew')
       if (!(await exists(parent))) throw missingParent(parent)
       await mkdir(this.address, { recursive: true, mode: 0o700 })
+      // An archive may be inside a project, and has all states.
+      if (!this.#isExpendable) await writeFile(join(this.address, '.gitignore'), '*\n', { mode: 0o600 })
       await syncDirectory(parent)
     }
     this.#wasThere = true
+  }
+
+  /** The owner of the archive could not read what root adds. The owner of `draft` counts, because a share may map users. */
+  async #refuseOtherOwner(draft: string): Promise<void> {
+    const { uid } = await stat(draft)
+    for (const name of (await readdir(this.address)).filter(isObjectName)) {
+      const found = await unless(['ENOENT'], lstat(join(this.address, name)))
+      if (found?.isDirectory() && found.uid !== uid && (found.mode & 0o077) === 0)
+        throw new StoreRefusal(
+          `its folder "${name}" belongs to the user ${found.uid}, and this process writes as ${uid}. Run all peers as one user, and give the archive to that user with chown -R`,
+        )
+    }
+    this.#isOwn = true
   }
 
   /** Gives the draft its real name. False if that is taken. */

@@ -106,7 +106,7 @@ async function repair(store: LogStore, proofs: Proofs): Promise<LogKey[]> {
 }
 
 describe.each(['a kill', 'a close'])('one damaged file after %s', (end) => {
-  const HARMLESS = ['hard-state', 'hard-state.copy', 'lengths', 'place.json']
+  const HARMLESS = ['hard-state', 'hard-state.copy', 'lengths', 'place.info']
   const ROCKSDB = ['CURRENT', 'IDENTITY', 'OPTIONS']
   const SEGMENTS = ['segments/\\w+\\.10\\.\\d+', 'segments/\\w+\\.12']
   const WITH_BLOCKS = ['write-ahead', '\\.log', '\\.sst', '\\.blob', 'MANIFEST', ...SEGMENTS]

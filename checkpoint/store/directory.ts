@@ -5,7 +5,7 @@
 //     segments/           a file for each log that has ended and stays (segment-file.ts)
 //     write-ahead         the newest blocks, until the corestore has them (write-ahead-file.ts)
 //     lengths             how many blocks each log must have (lengths-file.ts)
-//     place.json          the store's place, by which a copy is recognised (place.ts)
+//     place.info          the store's place, by which a copy is recognised (place.ts)
 //     lock                keeps a second process out
 //     logs.*              a damaged corestore, or its unfinished copy (salvage.ts)
 

@@ -28,7 +28,7 @@ interface Place {
   readonly marker: unknown
 }
 
-const FILE = 'place.json'
+const FILE = 'place.info'
 /** `stopped` is read leniently, so that a bad value cannot disable [no-copy-beside-original]. */
 const content = object<Omit<Place, 'stopped'> & { readonly stopped: unknown }>({
   store: text(),

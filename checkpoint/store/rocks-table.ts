@@ -6,6 +6,7 @@
 // link remains, or the mark of the first write is missing. Checking that takes a few reads, however large the table is.
 
 import { randomBytes } from 'node:crypto'
+import { mkdirSync } from 'node:fs'
 import { readdir, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import RocksDB from 'rocksdb-native'
@@ -186,6 +187,9 @@ export class RocksTable implements SortedTable {
 }
 
 function open(directory: string, writeBufferBytes: number | undefined): Opened {
+  try {
+    mkdirSync(directory, { recursive: true, mode: 0o700 }) // RocksDB would let other users read it.
+  } catch {} // RocksDB fails for the same reason, and reports it.
   const db = new RocksDB(directory, memoryOptions(writeBufferBytes))
   const link = lastLink(db)
   return { db, link, checked: link }

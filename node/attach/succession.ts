@@ -118,7 +118,7 @@ export class KnownReleases {
   #written = Promise.resolve()
 
   constructor(dataDir: string) {
-    this.#file = join(dataDir, 'releases.json')
+    this.#file = join(dataDir, 'releases.info')
   }
 
   async read(): Promise<void> {

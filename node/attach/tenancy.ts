@@ -52,6 +52,8 @@ const LOOK_EVERY_MS = 15
 const TURN_MS = 300
 /** After this time without a holder, the log says what the process waits for. */
 const REPORT_AFTER_MS = 5000
+/** How long a process of another user waits for a server that may be handing over. */
+const OTHER_USER_MS = 2000
 /** For the answer of the holder to a health check. */
 const PAGE_MS = 5000
 
@@ -222,11 +224,16 @@ export class Tenancy {
       try {
         return await new ControlSocket(dataDir, { what, notRunning: silent }).upgrade()
       } catch (cause) {
+        const { refusal } = this.#init.lock
+        if (refusal !== undefined && !this.#hasStarted && waitedMs > OTHER_USER_MS) throw refusal
         if (cause instanceof ControlError && cause.code === 'NOT_ALLOWED' && !this.#hasStarted)
-          throw new DataDirectoryError(
-            'DATA_DIR_UNREADABLE',
-            `${what} belongs to another user. Start this one as the same user`,
-            { cause },
+          throw (
+            refusal ??
+            new DataDirectoryError(
+              'DATA_DIR_UNREADABLE',
+              `${what} belongs to another user. Start this one as the same user`,
+              { cause },
+            )
           )
       }
       if (!this.#hasStarted && waitedMs > (this.#options.joinTimeoutMs ?? JOIN_TIMEOUT_MS))

@@ -158,7 +158,7 @@ test('the announced address is in the invites, and a restarted peer keeps its po
   expect(addressesOf(a)).toEqual([`/dns/box.example/tcp/14001/p2p/${a.peerId}`])
   expect(decodeInvite(await a.invite()).addresses).toEqual(addressesOf(a))
   await a[CLOSE]()
-  const ports = () => JSON.parse(readFileSync(join(dataDir, 'listen.json'), 'utf8'))
+  const ports = () => JSON.parse(readFileSync(join(dataDir, 'listen.info'), 'utf8'))
   const before = ports()
   const again = await start({ dataDir, announce: ['box.example'] })
   expect(ports()).toEqual(before)

@@ -288,7 +288,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
       events.registry(state)
       duties.followRole(driver, state)
       if (!driver.admitted) return // Until then, the state may be an old one.
-      peerFile.save(meshOf(state, self)).catch((err) => logger.warn({ err }, 'cannot write peer.json'))
+      peerFile.save(meshOf(state, self)).catch((err) => logger.warn({ err }, 'cannot write peer.info'))
       if (isCompared) return
       isCompared = true
       const text = typesWithoutClass(state, self, runtime.types)
@@ -390,7 +390,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
     void node.closed.then(endMetrics)
     around.assembled(node, measured)
     if (mayFound) {
-      // Saved before the mesh exists. After a crash, peer.json lets the peer still found it, and the secret lets others
+      // Saved before the mesh exists. After a crash, peer.info lets the peer still found it, and the secret lets others
       // join.
       await watch.wait(peerFile.save(undefined))
       await watch.wait(credentials.save())

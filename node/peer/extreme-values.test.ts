@@ -50,7 +50,7 @@ test('a peer without its store rejoins, whatever another one has called its addr
   const second = await start({ invite: await first.invite() })
   const { dataDir } = second
   await second[CLOSE]()
-  const file = join(dataDir, 'peer.json')
+  const file = join(dataDir, 'peer.info')
   const { identity, mesh } = JSON.parse(readFileSync(file, 'utf8'))
   await writeCheckedFile(file, { identity, mesh: { ...mesh, addresses: ['/no/address', ...mesh.addresses] } })
   rmSync(join(dataDir, 'store'), { recursive: true })

@@ -26,14 +26,8 @@ import { checkNames } from '../api/option-names.ts'
 import { refuseOtherFormat } from '../driver/other-format.ts'
 import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../net/transport/index.ts'
 import { realClock, realRandom } from '../ports/real-world.ts'
-import {
-  asRestore,
-  hasBegun,
-  openOwnStore,
-  STRAYS,
-  storeIn,
-  tidyAfterRestore,
-} from './directory/own-store.ts'
+import { asRestore, hasBegun, openOwnStore, storeIn, tidyAfterRestore } from './directory/own-store.ts'
+import { makePrivate, refuseOtherOwner, STRAYS } from './directory/ownership.ts'
 import { IDENTITY_FILE, PEER_FILE, PeerFile, readMembership } from './directory/peer-file.ts'
 
 /** Apps call it through on-demand.ts, which describes it. */
@@ -71,6 +65,7 @@ export async function restoreMesh(
       asRestore(path, () => beginMesh(path, store, objects, { ...options, key, at })),
     )
     await store.close()
+    await makePrivate(path)
     return restored
   } catch (error) {
     await store.close().catch(() => {})
@@ -90,6 +85,7 @@ const namesIn = async (path: string): Promise<readonly string[]> =>
 
 /** True if it is empty, and false if it has only what a refused start or an interrupted restore has left. */
 async function checkUnused(path: string): Promise<boolean> {
+  await refuseOtherOwner(path, true)
   await refuseOtherFormat(path)
   await mkdir(path, { recursive: true, mode: 0o700 })
   const [found] = await namesIn(path)

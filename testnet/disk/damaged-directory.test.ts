@@ -89,8 +89,8 @@ async function loneDirectory(): Promise<string> {
 }
 
 describe('small files', () => {
-  const CHECKED = ['identity.key', 'mesh.secret', 'peer.json', 'access.json', 'listen.json']
-  const FILES = [...CHECKED, 'store/place.json']
+  const CHECKED = ['identity.key', 'mesh.secret', 'peer.info', 'access.info', 'listen.info']
+  const FILES = [...CHECKED, 'store/place.info']
 
   test.each([1, 3].flatMap((size) => DAMAGES.map((damage) => [damage, size] as const)))(
     '%s each, in a mesh of %i: the same peer returns, with the same secret',
@@ -117,9 +117,9 @@ describe('small files', () => {
     },
   )
 
-  test('control.json of a running peer: commands still reach it', async () => {
+  test('control.info of a running peer: commands still reach it', async () => {
     const { dataDir, peerId } = await start({ control: true })
-    const file = join(dataDir, 'control.json')
+    const file = join(dataDir, 'control.info')
     const sound = readFileSync(file)
     for (const damage of DAMAGES)
       for (let at = 0; at < sound.length; at += 5) {
@@ -133,7 +133,7 @@ describe('small files', () => {
     const dataDir = await loneDirectory()
     const [file, copy] = [join(dataDir, 'identity.key'), join(tempDir(), 'copy')]
     copyFileSync(file, copy)
-    lose(dataDir, 'peer.json')
+    lose(dataDir, 'peer.info')
     for (const damage of ['flip', 'delete'] as const) {
       damageFile(file, damage, 0.2)
       await expect(start({ dataDir })).rejects.toMatchObject(refusal('Put a copy of the file back'))
@@ -154,7 +154,7 @@ describe('small files', () => {
   test('both copies of the secret: the peer goes on without it, and others join', async () => {
     const dataDir = await loneDirectory()
     const file = join(dataDir, 'mesh.secret')
-    lose(dataDir, 'access.json')
+    lose(dataDir, 'access.info')
     damageFile(file, 'cut')
     await expect(start({ dataDir })).rejects.toMatchObject(refusal('move it away'))
     damageFile(file, 'delete')
@@ -285,7 +285,7 @@ describe('the store', () => {
     const { dataDir, peerId } = a
     await a[CLOSE]()
     spoil(dataDir)
-    lose(dataDir, 'listen.json') // so the others do not find it
+    lose(dataDir, 'listen.info') // so the others do not find it
     const again = await start({ dataDir })
     expect([again.peerId, await add(again)]).toEqual([peerId, 2])
     expect(log).toContainEqual(expect.stringContaining('rejoins with a new disk'))
@@ -297,7 +297,7 @@ describe('the store', () => {
     const dataDir = await loneDirectory()
     const [store, away] = [join(dataDir, 'store'), join(tempDir(), 'away')]
     renameSync(store, away)
-    for (const alsoLost of [[], ['peer.json'], ['access.json']]) {
+    for (const alsoLost of [[], ['peer.info'], ['access.info']]) {
       lose(dataDir, ...alsoLost)
       await expect(start({ dataDir })).rejects.toMatchObject(refusal('put the store back'))
       expect(await findingsIn(dataDir)).toMatchObject([{ heals: false }])
@@ -327,11 +327,11 @@ describe('the store', () => {
     )
   })
 
-  test('[lost-store-never-founds]: without peer.json as well, it takes an invite, also after a failed join', async () => {
+  test('[lost-store-never-founds]: without peer.info as well, it takes an invite, also after a failed join', async () => {
     const [a, b] = await meshOf(3)
     const { dataDir, peerId } = a
     await a[CLOSE]()
-    lose(dataDir, 'store', 'peer.json', 'listen.json')
+    lose(dataDir, 'store', 'peer.info', 'listen.info')
     const nowhere = { dataDir, join: ['127.0.0.1:1'], joinTimeoutMs: 100 }
     await expect(start(nowhere)).rejects.toMatchObject({ code: 'JOIN_FAILED' })
     await expect(start({ dataDir })).rejects.toMatchObject(refusal('with an invite'))

@@ -59,7 +59,7 @@ describe('identity', () => {
 
 describe('a file with a checksum', () => {
   it('no flipped bit makes another value', async () => {
-    const path = join(directory, 'listen.json')
+    const path = join(directory, 'listen.info')
     await writeCheckedFile(path, { port: 4001 })
     const read = () => readCheckedFile(path, anything)
     expect(await read()).toEqual({ port: 4001 })

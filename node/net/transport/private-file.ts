@@ -9,7 +9,7 @@ const OWNER_ONLY = 0o600
 
 /** Writes beside the target, syncs and renames, so that a crash leaves the old file or the new one. */
 export const writePrivateFile = async (path: string, bytes: Uint8Array): Promise<void> => {
-  await mkdir(dirname(path), { recursive: true })
+  await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   const temporary = `${path}.${randomBytes(4).toString('hex')}`
   const file = await openFile(temporary, 'wx', OWNER_ONLY)
   try {

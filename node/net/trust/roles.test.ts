@@ -433,7 +433,7 @@ describe('a host that has lost its store', () => {
     const [a, b] = await meshWith('call')
     const own = `/ip4/127.0.0.1/tcp/1/p2p/${b.peerId}`
     insideOf(b).driver.describe({ addresses: [own, '/ip4/127.0.0.2/tcp/2'] })
-    const stored = () => readFileSync(join(a.dataDir, 'peer.json'), 'utf8')
+    const stored = () => readFileSync(join(a.dataDir, 'peer.info'), 'utf8')
     await soon(() => expect(stored()).toContain(own))
     expect(stored()).not.toContain('127.0.0.2')
   })

@@ -86,7 +86,7 @@ describe('an invite', () => {
     const [b] = tries.flatMap((each) => (each.status === 'fulfilled' ? each.value : [])) as [MeshNode]
     await b[CLOSE]()
     await isWhole([a, await start({ dataDir: b.dataDir, invite })])
-    expect(statSync(join(b.dataDir, 'access.json')).mode & 0o777).toBe(0o600)
+    expect(statSync(join(b.dataDir, 'access.info')).mode & 0o777).toBe(0o600)
   })
 
   test('expires, and can be withdrawn on any admin', async () => {
@@ -111,7 +111,7 @@ describe('an invite', () => {
   test('[link-only-listed-keys]: gives no secret, and a key that uses it is listed even if it never starts', async () => {
     const [a, b] = await meshWith('admin')
     expect(existsSync(join(b.dataDir, 'mesh.secret'))).toBe(false)
-    expect(readFileSync(join(b.dataDir, 'access.json'), 'utf8')).not.toContain(secretOf(a).trim())
+    expect(readFileSync(join(b.dataDir, 'access.info'), 'utf8')).not.toContain(secretOf(a).trim())
     const { secret, id } = decodeInvite(await b.invite())
     const silent = await attackers.start({ trust: showing(secret, id), name: 'silent' })
     const owner = await attackers.start({ trust: showing(parseSecret(secretOf(a))) })
@@ -318,7 +318,7 @@ describe('an expulsion', () => {
     })
     await isWhole([a, b])
     await Promise.all([a[CLOSE](), b[CLOSE]()])
-    rmSync(join(b.dataDir, 'access.json'))
+    rmSync(join(b.dataDir, 'access.info'))
     expect(await meets(lurking, await start({ dataDir: b.dataDir }))).toBe('UNREACHABLE')
   })
 

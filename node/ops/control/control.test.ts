@@ -168,7 +168,7 @@ test('[socket-is-private]: the socket and its description are for the owner alon
   const dir = dataDir()
   await serve(dir)
   expect(statSync(socketIn(dir)).mode & 0o777).toBe(0o600)
-  expect(statSync(join(dir, 'control.json')).mode & 0o777).toBe(0o600)
+  expect(statSync(join(dir, 'control.info')).mode & 0o777).toBe(0o600)
 })
 
 test('[keep-live-socket]: a second server refuses a directory in use and leaves the first working', async () => {
@@ -190,7 +190,7 @@ test.each(['short', 'long'.repeat(25)])(
   async (name) => {
     const [original, copy] = [dataDir(name), dataDir()]
     const { client } = await serve(original)
-    copyFileSync(join(original, 'control.json'), join(copy, 'control.json'))
+    copyFileSync(join(original, 'control.info'), join(copy, 'control.info'))
     expect(await code(new ControlClient(copy).send('GET /v1/status'))).toBe('NOT_RUNNING')
     await (await serve(copy)).server.close()
     expect((await client.send('GET /v1/status')).name).toBe('shop-1')

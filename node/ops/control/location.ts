@@ -1,9 +1,9 @@
 // Where the local socket of a directory is, and how to reach it.
 //
 // It is `control.sock` in the directory itself, so containers that share nothing but the volume reach each other.
-// On Windows it is a named pipe (pipe.ts), whose name and passwords are in `control.json`.
+// On Windows it is a named pipe (pipe.ts), whose name and passwords are in `control.info`.
 //
-// `control.json` counts only in the directory for which it was written. A copy must not lead to the original's node.
+// `control.info` counts only in the directory for which it was written. A copy must not lead to the original's node.
 
 import { once } from 'node:events'
 import {
@@ -25,7 +25,7 @@ import { isServerOf, type Pipe, pipeShape, usesPipes } from './pipe.ts'
 /** The system's buffer has 104 bytes on macOS and 108 on Linux, including a final zero. */
 const MAX_SOCKET_PATH_BYTES = 103
 
-/** The content of `control.json`. */
+/** The content of `control.info`. */
 export interface ControlLocation {
   readonly pid: number
   readonly pipe?: Pipe
@@ -47,7 +47,7 @@ export function identityOf(path: string): string | undefined {
   }
 }
 
-const fileIn = (directory: string): string => join(directory, 'control.json')
+const fileIn = (directory: string): string => join(directory, 'control.info')
 export const socketIn = (directory: string): string => resolve(directory, 'control.sock')
 
 export const isForbidden = (error: unknown): boolean =>

@@ -107,7 +107,7 @@ describe('[socket-is-private]: a named pipe', () => {
   test('is not reached through a copy of its directory', async () => {
     const directory = directoryOn('win32')
     await served(directory)
-    copyFileSync(join(directory, 'control.json'), 'control.json')
+    copyFileSync(join(directory, 'control.info'), 'control.info')
     await expect(echo('.')).rejects.toMatchObject(NOT_RUNNING)
   })
 })

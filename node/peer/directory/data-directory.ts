@@ -40,7 +40,7 @@ export async function openDataDirectory(
   path: string,
   { disk, isJoining, archive, warn, ...forStore }: DirectoryOpening,
 ): Promise<DataDirectory> {
-  const ports = join(path, 'listen.json')
+  const ports = join(path, 'listen.info')
   const lastPorts = (await readOrDiscard(ports, byAddress, warn)) ?? {}
   const past = await readMembership(path, warn)
   const { wasMember, hasOthers } = past
@@ -55,7 +55,7 @@ export async function openDataDirectory(
     path,
     identity: join(path, IDENTITY_FILE),
     secret: join(path, 'mesh.secret'),
-    access: join(path, 'access.json'),
+    access: join(path, 'access.info'),
     store,
     wasRestoring,
     ...past,

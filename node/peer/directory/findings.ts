@@ -15,7 +15,7 @@ export interface Finding {
   readonly text: string
 }
 
-const CHECKED_FILES = [PEER_FILE, 'access.json', 'listen.json']
+const CHECKED_FILES = [PEER_FILE, 'access.info', 'listen.info']
 
 /** Throws FILE_UNREADABLE. The content of the store is checked by the peer that has it open. */
 export async function findingsIn(path: string): Promise<readonly Finding[]> {
@@ -37,7 +37,7 @@ export async function findingsIn(path: string): Promise<readonly Finding[]> {
 
   const secret = join(path, 'mesh.secret')
   const inFile = await readSecretFile(secret)
-  const access = tryRead(storedAccess, await readCheckedFile(join(path, 'access.json'), anything))
+  const access = tryRead(storedAccess, await readCheckedFile(join(path, 'access.info'), anything))
   const how = inFile ? 'damaged' : 'missing'
   if (access && copyToUse(inFile, access)) heals(`${secret} is ${how}`)
   else if (inFile === DAMAGED) stops(lostSecret(secret))

@@ -23,9 +23,7 @@ import { untilRoom } from '../../../checkpoint/store/room.ts'
 import { type DataDirectoryCode, DataDirectoryError } from '../../api/errors.ts'
 import { writePrivateFile } from '../../net/transport/private-file.ts'
 import { realRandom } from '../../ports/real-world.ts'
-
-/** Files that a file system or a desktop puts into an empty directory. */
-export const STRAYS = new Set(['lost+found', '.DS_Store'])
+import { STRAYS } from './ownership.ts'
 
 export const storeIn = (dataDir: string): string => join(dataDir, 'store')
 

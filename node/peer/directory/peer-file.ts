@@ -1,4 +1,4 @@
-// `peer.json`: who this peer is, and where its mesh is. It lies outside the store, so that a peer without its store
+// `peer.info`: who this peer is, and where its mesh is. It lies outside the store, so that a peer without its store
 // still knows that it is a member, and finds the others. It also has the second copy of the identity. If it is lost
 // itself, it is made anew from `identity.key` and the store.
 
@@ -23,7 +23,7 @@ import {
 } from '../../net/transport/identity.ts'
 import { writePrivateFile } from '../../net/transport/private-file.ts'
 
-export const PEER_FILE = 'peer.json'
+export const PEER_FILE = 'peer.info'
 export const IDENTITY_FILE = 'identity.key'
 
 export interface OwnMesh {
@@ -66,7 +66,7 @@ export async function readMembership(path: string, warn: (text: string) => void)
   const record = read === DAMAGED ? undefined : read
   const wasMember = record
     ? record.mesh !== undefined
-    : has(PEER_FILE) || has('access.json') || (has(IDENTITY_FILE) && has('mesh.secret'))
+    : has(PEER_FILE) || has('access.info') || (has(IDENTITY_FILE) && has('mesh.secret'))
   return { record, wasMember, hasOthers: (record?.mesh?.addresses.length ?? 0) > 0 }
 }
 
