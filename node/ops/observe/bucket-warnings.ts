@@ -43,7 +43,7 @@ export class BucketWarnings {
     if (now >= this.#dueAt) void this.#probe()
     return this.#lacks.map(({ ability, why }) => ({
       key: `bucket ${ability}`,
-      code: 'ARCHIVE_LACKS',
+      code: 'BUCKET_LACKS',
       text: `${this.#peerName} ${CONSEQUENCES[ability]}. ${this.#objects.address}: ${why}`,
       over: `the probe of the archive does not fail any more at: ${ability}`,
       afterMs: 0,
