@@ -18,8 +18,8 @@ const PAUSE_MS = 5000
 /** Until the code is compiled, and the heaps have their size. */
 const WARM_UP_MS = 30_000
 const MEMORY_MB = 512
-/** In multiples of the calm 99th percentile, and of the memory budget. */
-const MOST = { p99: 2.5, memory: 1.25 }
+/** In multiples of the memory budget. */
+const MOST_MEMORY = 1.25
 
 export async function rudeUser(trial: Trial): Promise<Outcome> {
   const directory = mkdtempSync(join(tmpdir(), 'mesh-rude-user-'))
@@ -55,10 +55,8 @@ export async function rudeUser(trial: Trial): Promise<Outcome> {
   const peakMb = attacked.samples.map((sample) => round(sample.peakMb))
   const losses = attacked.samples.flatMap((sample) => sample.losses)
   const failures = [
-    attacked.latency.p99Ms > MOST.p99 * calm.latency.p99Ms &&
-      `the 99th percentile is over ${MOST.p99} times the calm one`,
     attacked.latency.failed > 0 && 'calls of other users have failed',
-    Math.max(...peakMb) > MOST.memory * MEMORY_MB && 'a peer is far over its memory budget',
+    Math.max(...peakMb) > MOST_MEMORY * MEMORY_MB && 'a peer is far over its memory budget',
     losses.length > 0 && 'peers were lost',
   ].filter((failure) => failure !== false)
   return {

@@ -269,7 +269,9 @@ export class Branch {
         if (calls.attempt.isReadOnly) throw changedByRead(calls.attempt, entry.key, frame.method)
         const bytes = done.patches?.length ?? 0
         if (services.backlog.isFullFor(bytes + this.#turn.heldBytes)) throw hostIsFull(entry.key)
-        changes.add(frame, done.patches, draft.changes)
+        changes.add(frame, done.patches, draft.changes, (ms) => {
+          job.costMs += ms
+        })
         jobs.addBytes(this.#turn, HELD_PER_CHANGE * bytes)
         writes = 1
       }

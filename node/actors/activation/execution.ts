@@ -382,6 +382,9 @@ export class Execution {
         isPatient,
         partners,
         awaitMove: () => Object.assign(job, { awaitsMove: true }),
+        onCost: (ms) => {
+          job.costMs += ms
+        },
       })?.then((end) => {
         job.endClaim = end
       })

@@ -16,6 +16,9 @@ import { expectEntries, type KeptEntries, MANY_ENTRIES, sparedBy } from './kept-
 import type { ActorParts } from './live-actor-init.ts'
 import type { AddedKeys, Claimant, EndClaim } from './services.ts'
 
+/** About what three replicas take to fetch and store rows. They do that in batches, where no clock can tell changes apart. */
+const ROW_MS_PER_BYTE = 0.00004
+
 /** Undefined if the change needs no claim. Otherwise it may be recorded once this resolves, in the same turn of its actor. */
 export type Claiming = Promise<EndClaim> | undefined
 
@@ -26,6 +29,8 @@ export interface ProposedChange extends Claimant {
   readonly work: Omit<Origin, 'actor'>
   readonly patches: Uint8Array | undefined
   readonly taskQueue: readonly TaskQueueChange[]
+  /** Gets the milliseconds that the rows of the change are going to cost. */
+  readonly onCost?: ((ms: number) => void) | undefined
 }
 
 type Parts = Pick<ActorParts, 'entry' | 'info' | 'services'>
@@ -39,7 +44,7 @@ export function checkChange(parts: ActorParts, change: ProposedChange): Claiming
   if (!creates && (log.absence !== undefined || patches === undefined)) return undefined
   const patch = patches && decodePatch(patches, services.makeRef)
   const kept: KeptEntries = creates ? new Map() : sparedBy(log, patch)
-  const comparison = { work: change.work, mayStayUnfit: by === 'hook', kept }
+  const comparison = { work: change.work, mayStayUnfit: by === 'hook', kept, onCost: change.onCost }
   const claiming = check(
     parts,
     creates ? undefined : log.state,
@@ -92,6 +97,7 @@ export const addedIn = (keys: readonly IndexKeys[]): readonly AddedKeys[] =>
 
 interface Comparison {
   readonly work: ProposedChange['work']
+  readonly onCost?: ProposedChange['onCost']
   readonly mayStayUnfit?: boolean
   /** The indexes in it are known not to change, and are left out. The others are added to it if they have many entries. */
   readonly kept?: KeptEntries
@@ -102,7 +108,7 @@ export function keysOf(
   { info, entry, services }: Parts,
   before: object | 'unreadable' | undefined,
   after: object | undefined,
-  { work, mayStayUnfit, kept }: Comparison,
+  { work, onCost, mayStayUnfit, kept }: Comparison,
 ): readonly IndexKeys[] {
   const name = nameOfActor(entry.key)
   const origin = { actor: entry.key, method: work.method, args: work.args }
@@ -112,6 +118,7 @@ export function keysOf(
   const make = (index: IndexInfo) => {
     const reads = kept && new Footprint()
     const has = entriesOf(index, after, reads)
+    if (!(has instanceof Error)) onCost?.((has.bytes ?? 0) * ROW_MS_PER_BYTE)
     if (reads && has instanceof Map && has.size >= MANY_ENTRIES)
       kept.set(index, { encoded: encodeEntries(has), reads })
     return { index, has }

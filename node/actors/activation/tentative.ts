@@ -102,11 +102,12 @@ export class Tentative {
       : stateAfter(log.state, patch && decodePatch(patch, services.makeRef))
   }
 
-  /** Adds the change of a call that has returned. Throws, and adds nothing, if it is too large or an index refuses it. */
+  /** Adds the change of a call that has returned. Throws, and adds nothing, if it is too large or an index refuses it. `onCost`: of its rows. */
   add(
     call: Pick<CallFrame, 'method' | 'args' | 'id'>,
     patches: Uint8Array | undefined,
     tasks: readonly TaskQueueChange[],
+    onCost: (ms: number) => void,
   ): void {
     const { entry, info, log, services } = this.#parts
     const bytes = this.#bytes + (patches?.length ?? 0)
@@ -117,6 +118,7 @@ export class Tentative {
       const before = log.absence ? undefined : log.state
       const keys = keysOf(this.#parts, before, isDeleted ? undefined : after, {
         work: blamedFor(call),
+        onCost,
       })
       this.keys = keys.filter(({ index }) => index.isUnique)
       this.changesKeys ||= this.keys.some(({ isChanged }) => isChanged)

@@ -51,7 +51,9 @@ export const rankOf = (definition: string): number =>
   2 * Number.parseInt(definition, 10) + Number(isUniqueDefinition(definition))
 
 /** By their sortable keys. Of two entries with one key, the last counts. */
-export type Entries = ReadonlyMap<string, readonly [key: IndexKey, value: unknown]>
+export type Entries = ReadonlyMap<string, readonly [key: IndexKey, value: unknown]> & {
+  readonly bytes?: number
+}
 
 /** Runs the app's function. The entries share nothing with the state. Throws BadInputError. */
 export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, name: string): Entries {
@@ -77,7 +79,7 @@ export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, nam
   } catch (cause) {
     throw new BadInputError(`${title} failed for ${JSON.stringify(name)}: ${reasonOf(cause)}`, { cause })
   }
-  return entries
+  return Object.assign(entries, { bytes })
 }
 
 const copyOfKey = (key: IndexKey): IndexKey =>

@@ -66,25 +66,28 @@ test('the rule of the watched actor decides, also later', async () => {
   await expect.poll(() => ada!.state.error?.code, SOON).toBe('FORBIDDEN')
 })
 
-test('the inputs of a live query, at any depth, end it with 429 for its user alone', async () => {
+test('the inputs of a live query, at any depth, make it rest for its user alone [costly-watch-rests]', async () => {
   const { mesh, gateway, readers, clientOf } = await start({ watchMsPerSecond: 10 })
   readers.add('bob')
   const modest = opened(clientOf('bob').actor('Views', 'all').watch.shelf('tales'))
   await expect.poll(() => modest.state.live, SOON).toBe(true)
-  // The client would only wait and try again, so this user reads the events herself.
   const args = JSON.stringify([['news', ...Array.from({ length: 20 }, (_, n) => `shelf ${n}`)]])
   const headers = { authorization: 'Bearer ada', accept: 'text/event-stream' }
   const url = `http://localhost/mesh/Views/all/shelves?args=${args}`
   const response = await gateway.fetch(new Request(url, { headers }))
-  let events: string | undefined
-  void response.text().then((text) => {
-    events = text
-  })
-  for (let n = 0; events === undefined && n < 500; n++) {
-    await mesh.actor(Author, 'ada').rename(`Ada ${n}`)
+  let events = ''
+  const write = (text: string) => {
+    events += text
+  }
+  void response.body!.pipeThrough(new TextDecoderStream()).pipeTo(new WritableStream({ write }))
+  let renames = 0
+  while (!events.includes('"live":false') && renames < 500) {
+    await mesh.actor(Author, 'ada').rename(`Ada ${renames++}`)
     await mesh.settle()
   }
-  expect(events).toMatch(/one by Ada 0.*event: problem\n.*"status":429/s)
-  expect(events).toContain('your budget of watchMsPerSecond')
+  expect(events).toMatch(/one by Ada 0.*"live":false/s)
   expect(modest.state).toMatchObject({ value: '', live: true })
+  await mesh.actor(Author, 'ada').rename('Ada at last')
+  await expect.poll(() => events, SOON).toMatch(/"live":true.*one by Ada at last/s)
+  expect(events).not.toContain('event: problem')
 })

@@ -67,16 +67,11 @@ describe('budgets', () => {
     expect([second.enter('ada'), first.evicted]).toEqual([true, ['0']])
   })
 
-  it('requests without an address wait for their login only in a part of the memory', () => {
-    const { seats } = gatewayOn()
-    for (const _ of range(1024)) seats.take(undefined)
-    expect(() => seats.take(undefined)).toThrow('full')
-  })
-
   it('[strangers-make-room], also if the memory is too small for `maxStrangers`', () => {
-    const { seats, enter } = gatewayOn(undefined, { limits: { maxStrangers: 5000 } })
-    for (const _ of range(2000)) seats.take('10.0.0.1').end = () => {}
-    expect(enter('ada')).toBe(true)
+    const { seats } = gatewayOn(undefined, { limits: { maxStrangers: 5000 } })
+    const end = vi.fn()
+    for (const _ of range(2000)) seats.awaitHello(Object.assign(seats.take('10.0.0.1'), { end }))
+    expect(end).toHaveBeenCalledTimes(2000 - 512)
   })
 
   it('new members bring a group no new rates, and one member cannot use them up', () => {

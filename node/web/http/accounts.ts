@@ -3,6 +3,7 @@
 import { hash } from 'node:crypto'
 import { CLIENT_BYTES } from '../../limits/memory-budget.ts'
 import { type Allowance, Budget, type Commons, RESERVED_SHARE } from './budget.ts'
+import { FairQueue } from './fair-queue.ts'
 import { Holdings } from './holdings.ts'
 import type { Settings, UserBudget } from './options.ts'
 import { gatewayFull } from './problems.ts'
@@ -21,12 +22,16 @@ const digestOf = (text: string): string => hash('sha256', text, 'base64url').sli
 export const accountOf = (user: string, group: string | undefined): string =>
   digestOf(user) + (group === undefined ? '' : digestOf(group))
 
-/** All gateways of a node share its memory. */
+/** Empty for a user without a group. */
+export const groupOf = (account: string): string => account.slice(HASH_LENGTH)
+
+/** All gateways of a node share its memory and its event loop. */
 const ofNodes = new WeakMap<object, Commons>()
 
 export class Accounts {
   /** What the clients of all gateways of the node may hold. */
   readonly clientBytes: number
+  readonly queue: FairQueue
   readonly #settings: Settings
   readonly #commons: Commons
   /** A budget outlasts its user's connections, or connecting again would cancel a debt. */
@@ -35,21 +40,24 @@ export class Accounts {
   #sweepAt = FIRST_SWEEP
 
   constructor(node: object, settings: Settings) {
-    const bytes: number = Reflect.get(node, CLIENT_BYTES) ?? TEST_CLIENT_BYTES
+    const ofMachine: number | undefined = Reflect.get(node, CLIENT_BYTES)
+    const bytes = ofMachine ?? TEST_CLIENT_BYTES
     const ofNode = ofNodes.get(node) ?? {
       holdings: new Holdings({ bytes }, gatewayFull),
+      queue: new FairQueue(ofMachine !== undefined),
       answers: { unreservedBytes: bytes * RESERVED_SHARE, waiting: new Set<Budget>() },
     }
     ofNodes.set(node, ofNode)
     const connections = settings.limits.maxConnections
     this.#commons = { ...ofNode, holdings: new Holdings({ connections }, gatewayFull, ofNode.holdings) }
     this.clientBytes = bytes
+    this.queue = ofNode.queue
     this.#settings = settings
   }
 
   /** Throws RequestRefused unless the rates allow another request. A flood of new visitors makes no budgets. */
   admit(account: string): Budget {
-    this.#groups.get(account.slice(HASH_LENGTH))?.check()
+    this.#groups.get(groupOf(account))?.check()
     const budget = this.#budgetOf(account)
     budget.check()
     return budget
@@ -59,7 +67,7 @@ export class Accounts {
     const known = this.#users.get(account)
     if (known !== undefined) return known
     if (this.#users.size >= this.#sweepAt) this.#sweep()
-    const group = account.slice(HASH_LENGTH)
+    const group = groupOf(account)
     if (group !== '' && !this.#groups.has(group))
       this.#groups.set(group, new Budget(this.#allowanceOf(group), this.#commons))
     const budget = new Budget(this.#settings.budget, this.#commons, this.#groups.get(group))

@@ -2,10 +2,8 @@ import { once } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { queryObjects } from 'node:v8'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { Watch } from '../../api/watch.ts'
 import { Accounts, accountOf } from './accounts.ts'
 import type { Budget } from './budget.ts'
-import { meter } from './metered-watch.ts'
 import { type GatewayOptions, settingsOf } from './options.ts'
 import { STREAM_HEADER } from './protocol.ts'
 import { Seats } from './seats.ts'
@@ -96,19 +94,6 @@ describe('a budget', () => {
     budget.callMs.pay(300)
     budget.check()
     expect(budget.callMs.pauseMs).toBeLessThanOrEqual(500)
-  })
-
-  it('[watches-pay-apart]: ends a watch that takes too long or grows too large, and still admits calls', () => {
-    const budget = accountsWith().admit(ADA)
-    const [relay, subscribe, end] = [vi.fn(), vi.fn(), vi.fn()]
-    meter({ relay, subscribe } as unknown as Watch<unknown>, budget, end, () => {})
-    for (const value of [{}, { ['k'.repeat(13 * MIB)]: 0 }]) subscribe.mock.lastCall![0]({ value })
-    vi.advanceTimersByTime(1000)
-    for (const ms of [900, 900]) relay.mock.lastCall![0](ms)
-    expect(end.mock.calls.map(([{ problem }]) => problem)).toMatchObject(
-      ['heldBytes', 'watchMsPerSecond'].map(refusedFor),
-    )
-    budget.check()
   })
 
   it('keeps its debt while thousands of other users come and go', () => {
@@ -286,11 +271,12 @@ describe('[strangers-make-room]', () => {
 
   it('the network with the most gives way', () => {
     const seats = seatsWith({ limits: { maxStrangers: 3 } })
-    const end = vi.fn()
-    seats.take('192.0.2.1').end = end
-    for (const address of ['2001:db8::1', '2001:db8::2']) seats.take(address)
-    expect(() => seats.take('2001:db8::3')).toThrow('waiting for their login')
-    seats.take('192.0.2.2')
-    expect(end).not.toHaveBeenCalled()
+    const ended: string[] = []
+    for (const address of ['192.0.2.1', '2001:db8::1', '2001:db8::2', '2001:db8::3', '192.0.2.2']) {
+      const seat = seats.take(address)
+      seat.end = () => void ended.push(address)
+      seats.awaitHello(seat)
+    }
+    expect(ended).toEqual(['2001:db8::1', '2001:db8::2'])
   })
 })

@@ -9,10 +9,11 @@
 // - [savings-are-paced] Saved-up time is spent with pauses. Otherwise a user within the budget could take the event loop
 //   for half a second in a row. This is the peak rate beside the committed one, as in RFC 2698. It refuses only in a
 //   group, whose queue could otherwise grow faster than the pauses end.
-// - [watches-pay-apart] Other users cause the costs of a watch. These can end watches, but never keep a user from calling.
+// - [watches-pay-apart] Other users cause the costs of a watch. These make watches rest, but never keep a user from calling.
 
 import { TokenBucket } from 'limiter'
 import { Fifo } from '../../scheduling/fifo.ts'
+import { type FairQueue, Lane } from './fair-queue.ts'
 import { type Holding, Holdings, type Purpose } from './holdings.ts'
 import type { UserBudget } from './options.ts'
 import { gatewayFull, RequestRefused } from './problems.ts'
@@ -28,8 +29,8 @@ export const BYTES_OF = {
   name: 256,
 } as const
 
-/** What is reserved for an answer: at least, and before a method's first one. */
-export const ANSWER_BYTES = { least: 256 * KIB, unknown: 512 * KIB } as const
+/** What is reserved for an answer: at least, and before a method's first one. So by default, a user has two calls of unknown cost at a time. */
+export const ANSWER_BYTES = { least: 256 * KIB, unknown: 2048 * KIB } as const
 
 /** A group has one unanswered call for this much of its `callMsPerSecond`. Otherwise a thousand could begin before one is paid. */
 const GROUP_MS_PER_CALL = { usual: 3, short: 50 } as const
@@ -38,6 +39,8 @@ export const RESERVED_SHARE = 0.25
 const RESERVED_MS = 250
 /** Less than the time for a `hello`, which may be the next message. */
 const TURN_MS = 5000
+/** At full pressure, the time of watches counts this many times, and a reservation lasts this much longer [lateness-admits-less]. */
+const LATE_FACTOR = 8
 /** The peak rate in multiples of `callMsPerSecond`, and how many seconds of it may be spent at once, or be owed. The bursts of a group's members even out. */
 const PEAK = { times: { user: 6, group: 1.5 }, burstSeconds: 0.1, debtSeconds: 0.5 } as const
 /** Reading the processor time is a system call that costs more than most work. So a reading serves all users this long. */
@@ -73,6 +76,8 @@ function fullBucket(
 
 /** A token bucket that begins full, and can be in debt. */
 class Rate {
+  /** Where its tokens count as use [least-used-goes-first]. */
+  lane: Lane | undefined
   readonly #limits: Allowance
   readonly #name: keyof UserBudget
   readonly #bucket: TokenBucket
@@ -128,6 +133,7 @@ class Rate {
   pay(tokens: number): void {
     this.#ofGroup?.pay(Math.min(tokens, Math.max(0, this.#savings + this.#bucket.bucketSize)))
     this.#bucket.content = this.#savings - tokens
+    this.lane?.add(tokens / this.#limits[this.#name])
   }
 
   /** Pays a time that a host has measured by its clock. Its process may have been paused, which must not cost minutes. */
@@ -199,6 +205,7 @@ const OTHERS: Obstacle = { waitMs: () => TURN_MS, refusal: gatewayFull }
 /** What all budgets of a gateway share. */
 export interface Commons {
   readonly holdings: Holdings
+  readonly queue: FairQueue
   /** [answers-are-reserved]: what is left for large answers, and the groups and single users who wait for it, in order. */
   readonly answers: { unreservedBytes: number; readonly waiting: Set<Budget> }
 }
@@ -214,12 +221,16 @@ export class Budget {
   readonly group: Budget | undefined
   readonly #limits: Allowance
   readonly #answers: Commons['answers']
+  readonly #fairQueue: FairQueue
+  readonly #lane: Lane
   readonly #turns = new Fifo<Turn>()
   #timer: NodeJS.Timeout | undefined
   #reserved = 0
   #reservations = 0
   /** Its first turn is in the queue of its group. */
   #isAtGroup = false
+  /** Resolves when the last of its resting watches has opened again. */
+  #resting = Promise.resolve()
 
   constructor(limits: Allowance, commons: Commons, group?: Budget) {
     this.#limits = limits
@@ -233,6 +244,9 @@ export class Budget {
     this.callMs = new PacedRate(limits, 'callMsPerSecond', group?.callMs, 20)
     this.watchMs = new Rate(limits, 'watchMsPerSecond', group?.watchMs, 20)
     this.newActors = new Rate(limits, 'newActorsPerMinute', group?.newActors, 1, 'minute')
+    this.#fairQueue = commons.queue
+    this.#lane = new Lane(commons.queue, limits.requestsPerSecond, group ? group.#lane : undefined)
+    for (const rate of [this.requests, this.bytes, this.callMs]) rate.lane = this.#lane
   }
 
   /** Whether a new budget would be the same. */
@@ -246,6 +260,15 @@ export class Budget {
     this.#deepest.check()
     this.requests.check(1)
     this.group?.check()
+  }
+
+  /** Each request and message takes one turn in the fair queue. Rejects with RequestRefused if that takes seconds. */
+  async fairTurn(): Promise<void> {
+    if (await this.#lane.turn(TURN_MS)) return
+    throw new RequestRefused(
+      'TOO_MANY_REQUESTS',
+      'The gateway is busy, and serves those first who have used less.',
+    )
   }
 
   checkRoom(purpose: Purpose): void {
@@ -264,6 +287,22 @@ export class Budget {
     return before === undefined ? this.callMs : this.watchMs
   }
 
+  /** Pays the time of a watch at its host. A run that the user has asked for counts as a call while the watches are in debt. */
+  payForWatch(ms: number, isAskedFor: boolean): void {
+    if (isAskedFor) (this.watchMs.lacking() ? this.callMs : this.watchMs).payHost(ms)
+    else this.watchMs.payHost(ms * this.#lateFactor)
+  }
+
+  /** [costly-watch-rests]. Watches open one after the other, or their first runs would all be on credit. `open` never rejects. */
+  afterWatchDebt(open: () => Promise<void>): Promise<void> {
+    this.#resting = this.#resting.then(async () => {
+      while (this.watchMs.waitMs() > 0)
+        await new Promise((resume) => setTimeout(resume, this.watchMs.waitMs()).unref())
+      await (this.group?.afterWatchDebt(open) ?? open())
+    })
+    return this.#resting
+  }
+
   hold(first: number): Holding {
     return this.holdings.hold(first)
   }
@@ -276,7 +315,7 @@ export class Budget {
       if (isReserved) this.#countReservation(bytes, -1)
       isReserved = false
     }
-    const timer = setTimeout(free, RESERVED_MS)
+    const timer = setTimeout(free, RESERVED_MS * this.#lateFactor)
     this.#countReservation(bytes, 1)
     return free
   }
@@ -326,6 +365,10 @@ export class Budget {
     while (this.callMs.pauseMs > 0 && performance.now() < until)
       await new Promise((resume) => setTimeout(resume, this.callMs.pauseMs))
     return work()
+  }
+
+  get #lateFactor(): number {
+    return LATE_FACTOR ** this.#fairQueue.pressure
   }
 
   get #deepest(): Rate {

@@ -11,6 +11,7 @@ import type { Budget } from './budget.ts'
 import { decodeClientMessage } from './decode.ts'
 import { patchText, wholeText } from './encode.ts'
 import type { Admitted, Guard, Login, Wish } from './guard.ts'
+import type { MeteredWatch } from './metered-watch.ts'
 import { PacedSocket } from './paced-socket.ts'
 import { problemOf, RequestRefused } from './problems.ts'
 import { type ClientMessage, encodeBody, isPassing } from './protocol.ts'
@@ -35,7 +36,7 @@ interface Held {
   /** As `performance.now()`. */
   readonly since: number
   readonly leave: () => void
-  watch?: Watch<unknown>
+  watch?: MeteredWatch
   /** What the client has of the watch. */
   sent?: WatchState<unknown>
   presence?: Presence
@@ -103,16 +104,18 @@ export class ClientConnection {
     this.#socket.send({ kind: 'beat', ...(isCutOff && { isCutOff }) })
   }
 
-  /** A message waits for its budget. That slows down a flood, which refusals would not. */
+  /** A message waits for its turn and its budget. That slows down a flood, which refusals would not. */
   async #receive(text: string): Promise<void> {
     const visit = new Visit(this.#guard, this.#transport)
     const client = this.#client
     try {
+      const pay = (budget: Budget): undefined => {
+        budget.requests.pay(1)
+        budget.checkRoom('request')
+      }
       const refusal = await client?.budget
-        .inTurn('request', (): undefined => {
-          client.budget.requests.pay(1)
-          client.budget.checkRoom('request')
-        })
+        .fairTurn()
+        .then(() => client.budget.inTurn('request', () => pay(client.budget)))
         .catch((error: RequestRefused) => error)
       if (!this.#socket.isOpen) return
       const decode = () => decodeClientMessage(text)
@@ -122,7 +125,7 @@ export class ClientConnection {
       else if (message.kind === 'end') this.#end(message.id)
       else if (message.kind === 'call') await this.#call(client, message, body, visit, refusal)
       else if (refusal) this.#fail({ id: message.id, visit }, refusal)
-      else if (message.kind === 'refresh') void this.#refresh(client, message.id)
+      else if (message.kind === 'refresh') void this.#refresh(message.id)
       else await this.#hold(client, message, body, visit)
     } catch (error) {
       if (client === undefined) await this.#guard.seats.beforeRefusal()
@@ -162,10 +165,11 @@ export class ClientConnection {
       before.budget.requests.check()
       before.budget.requests.pay(this.#held.size)
     }
-    const login = await guard.identify(request, before?.login)
+    const { login, budget } = before
+      ? { ...before, login: await guard.identify(request, before.login) }
+      : await guard.enter(this.#seat, 'connection', request)
     if (!this.#socket.isOpen) return
     const { user } = login
-    const budget = before?.budget ?? guard.seats.assign(this.#seat, login.account, 'connection')
     if (before === undefined) this.#socket.chargeTo(budget)
     this.#client = { login, budget, session }
     await Promise.all(
@@ -304,29 +308,24 @@ export class ClientConnection {
 
   #watch(held: Held): void {
     const { admitted } = held
-    held.watch = this.#guard.watch(admitted, (error) => {
-      this.#lose(held, error)
-      held.watch?.close() // It has been charged, and must not keep its value.
-    })
-    held.twin = this.#guard.twinOf(admitted)
-    held.watch.subscribe((state) => {
+    held.watch = this.#guard.watch(admitted, (state) => {
       if (this.#held.get(held.id) !== held) return
       if (state.error !== undefined) this.#fail(held, state.error)
       if (state.isOver) return
       if (this.#socket.isFull || this.#unsent.has(held)) this.#unsent.set(held, state)
       else this.#show(held, state)
     })
+    held.twin = this.#guard.twinOf(admitted)
   }
 
   /** Stands for a new watch of the client, which shares this one. */
-  async #refresh({ budget }: Client, id: number): Promise<void> {
+  async #refresh(id: number): Promise<void> {
     const held = this.#held.get(id)
     if (held === undefined || held.isRefreshing) return
     held.isRefreshing = true
     try {
-      if (held.watch) budget.watchMs.check()
       await this.#guard.allowAgain(held.admitted)
-      await ((held.twin ?? held.watch)?.fresh() ?? held.presence?.seen())
+      await (held.watch?.fresh(held.twin) ?? held.presence?.seen())
       await this.#socket.room() // by then the value is sent
       if (this.#held.get(id) === held) this.#socket.send({ kind: 'fresh', id })
     } catch (error) {

@@ -76,17 +76,16 @@ export async function eventStream(
     dropLogin = keepLogin(login)
   }
 
-  const watch = guard.watch(admitted, fail)
-  let dropLogin = keepLogin(admitted.login)
-  let leave: (() => void) | undefined
-  seat.end = fail
-  watch.subscribe((state) => {
+  const watch = guard.watch(admitted, (state) => {
     newest = state
     if (!state.isOver) return flush()
     dropLogin()
     leave?.()
     fail(state.error)
   })
+  let dropLogin = keepLogin(admitted.login)
+  let leave: (() => void) | undefined
+  seat.end = fail
   try {
     leave = guard.keep(admitted, fail)
     await watch.fresh()

@@ -1,5 +1,5 @@
-// The only way from a client to an actor, for HTTP and WebSockets alike. It asks in this order: is the page ours, who is
-// the user, can the user afford it, is the method listed, may the user do this, and do the arguments fit.
+// The only way from a client to an actor, for HTTP and WebSockets alike. It asks in this order: is the page ours, whose
+// turn is it, who is the user, can the user afford it, is the method listed, may the user do this, and do the arguments fit.
 // For a list the arguments come first, because its range depends on them.
 
 import { isDeepStrictEqual, types } from 'node:util'
@@ -24,20 +24,21 @@ import type { IndexQuery } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
 import { snapshot } from '../../api/snapshot.ts'
-import type { Watch } from '../../api/watch.ts'
+import type { Watch, WatchState } from '../../api/watch.ts'
 import { Accounts, accountOf } from './accounts.ts'
 import { ANSWER_BYTES, answerBytesOf, type Budget, BYTES_OF, type Expected } from './budget.ts'
+import { credentialsOf } from './credentials.ts'
 import { decodeValue, type Encoding } from './decode.ts'
 import { encodeValue } from './encode.ts'
 import { type Access, type Exposed, type GatewayUser, isSchema, USER } from './expose.ts'
 import { ServedList } from './lists.ts'
-import { meter } from './metered-watch.ts'
+import { MeteredWatch } from './metered-watch.ts'
 import { describeGateway } from './openapi.ts'
 import { MAX_TIMER_MS, type Settings } from './options.ts'
 import { forbidden, RequestRefused } from './problems.ts'
 import { LISTS } from './protocol.ts'
-import { Rechecks, subjectOf } from './rechecks.ts'
-import { Seats } from './seats.ts'
+import { Rechecks, subjectOf, within } from './rechecks.ts'
+import { type Seat, Seats } from './seats.ts'
 
 /** A client's request, once it is known to be exposed. */
 export interface Wish extends Omit<Access, 'exists'> {
@@ -139,10 +140,19 @@ export class Guard {
     return this.#description
   }
 
+  /** Identifies the user of a new request or connection, in its turn. Rejects with RequestRefused, or with an error of the app. */
+  enter(
+    seat: Seat,
+    kind: 'connection' | 'request',
+    request: Request,
+  ): Promise<Pick<Asked, 'login' | 'budget'>> {
+    return this.seats.enter(seat, kind, request, () => this.identify(request))
+  }
+
   /** `before`: the login of a connection that is renewed. Its watches have that user as an argument, so no other will do. */
   async identify(request: Request, before?: Login): Promise<Login> {
     const { version } = this.#rechecks
-    const credentials = ['authorization', 'cookie'].map((name) => request.headers.get(name))
+    const credentials = credentialsOf(request)
     const ask = async () => this.settings.user(request, this.node)
     // Without credentials, nothing tells one client from another, and all of them would be refused.
     const given = (await (credentials.some(Boolean) ? this.#runCallback('user', credentials, ask) : ask())) as
@@ -266,7 +276,6 @@ export class Guard {
   async admit(asked: Asked, read: () => string | Promise<string>): Promise<Admitted> {
     const { login, budget, wish, visit } = asked
     const { version } = this.#rechecks
-    if (wish.kind === 'watch') budget.watchMs.check()
     let permission = await budget.callMs.time(() => this.#allow(login.user, wish))
     const allowedAt = performance.now()
     const body = await read()
@@ -274,7 +283,6 @@ export class Guard {
     visit.whenAnswered(() => holding(0))
     const expected = this.#methodOf(wish)
     const begin = () => {
-      if (wish.kind === 'watch') budget.watchMs.check()
       visit.whenAnswered(budget.reserve(answerBytesOf(expected)))
       return this.argumentsOf(asked, body)
     }
@@ -465,18 +473,22 @@ export class Guard {
     expected.answerBytes = Math.max(bytes, expected.answerBytes ?? ANSWER_BYTES.least)
   }
 
-  /** `end` is called if the user cannot afford the watch any more, and must close it. */
-  watch(admitted: Admitted, end: (error: unknown) => void): Watch<unknown> {
-    const watch = this.#watchOf(admitted)
-    meter(watch, admitted.budget, end, (bytes) => this.#payForAnswer(admitted, bytes))
-    return watch
+  /** Begins a watch. It ends with an error if the user has no memory for its value. */
+  watch(admitted: Admitted, hear: (state: WatchState<unknown>) => void): MeteredWatch {
+    return new MeteredWatch({
+      budget: admitted.budget,
+      open: () => this.#watchOf(admitted),
+      allow: () => within(this.settings.limits.sendTimeoutMs, this.allowAgain(admitted)),
+      hear,
+      onFirst: (bytes) => this.#payForAnswer(admitted, bytes),
+    })
   }
 
   /** Shares the value of an equal {@link watch}, and has not begun. Watches of lists share nothing. */
   twinOf(admitted: Admitted): Watch<unknown> | undefined {
     if (admitted.query !== undefined) return undefined
     const watch = this.#watchOf(admitted)
-    asRelay(watch, admitted.budget.watchMs.payHost)
+    asRelay(watch, (ms) => admitted.budget.payForWatch(ms, true))
     return watch
   }
 

@@ -1,4 +1,4 @@
-// A budget counts a user's own calls. The work that they leave behind has limits for each change and each actor.
+// A budget counts a user's own calls, with their index rows. The work that they leave behind has limits for each change and each actor.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
@@ -10,7 +10,7 @@ const HOUR = 3600_000
 const range = (length: number) => Array.from({ length }, (_, n) => n)
 
 class Shelf extends Actor {
-  static readonly options = { readOnly: ['size', 'sizes'] } as const
+  static readonly options = { readOnly: ['size', 'sizes'], transactions: ['floodAtOnce'] } as const
   static readonly indexes = {
     all: index(({ rows, text }: Shelf['state']) => range(rows).map((key) => ({ key, value: text }))),
   }
@@ -34,6 +34,9 @@ class Shelf extends Actor {
       if (kind === 'sends') await this.context.actor(Shelf, 'other').send.change()
     }
   }
+  floodAtOnce(kind: string, count: number): Promise<void> {
+    return this.flood(kind, count)
+  }
   async _notify(flow: Workflow): Promise<void> {
     await flow.step('ask', () => this.context.actor(Shelf, 'other').size())
     await flow.turn('note', () => void this.state.notified++)
@@ -49,7 +52,12 @@ async function serve(budget: GatewayOptions['budget'] = {}) {
     actors: (expose) => ({
       Shelf: expose(Shelf, {
         allow: () => true,
-        methods: { change: [], flood: [z.string(), z.int()], sizes: [z.int()] },
+        methods: {
+          change: [],
+          flood: [z.string(), z.int()],
+          floodAtOnce: [z.string(), z.int()],
+          sizes: [z.int()],
+        },
       }),
     }),
     onError: (error) => errors.push(error),
@@ -94,6 +102,12 @@ test.each([
   const [flooded, other] = await mesh.node.states(Shelf, ['a', 'other'])
   expect(flooded).toEqual({ rows: 0, text: '', changes: 1, notified: 1 })
   expect(other?.changes ?? 0).toBe(0)
+})
+
+test.each(['flood', 'floodAtOnce'])('large index rows count as time of the call %s', async (method) => {
+  const { call } = await serve({ callMsPerSecond: 15 })
+  for (const name of ['a', 'b']) expect(await call(`${name}/${method}`, 'large rows', 390)).toBe(200)
+  expect(await call('c/change')).toBe(429)
 })
 
 test('the inputs of a live query count as memory of its watcher', async () => {

@@ -20,7 +20,7 @@ export interface GatewayLimits {
   readonly maxMessageBytes: number
   /** WebSockets and event streams of all users. Default 10,000. */
   readonly maxConnections: number
-  /** Connections and requests whose user is not known yet. Default 512. */
+  /** Connections that have not said hello yet. Default 512. */
   readonly maxStrangers: number
   /** Time for a client to send a body, or its token, and for the app to check an access again. Default 10,000. */
   readonly sendTimeoutMs: number
@@ -40,7 +40,7 @@ export interface UserBudget {
   readonly bytesPerSecond: number
   /** Measured time of calls: `allow`, schemas, the method, its index functions and encoding. Twenty seconds can be saved up. Default 25. */
   readonly callMsPerSecond: number
-  /** Time for running watched methods and sending their changes. Twenty seconds can be saved up. Default 50. */
+  /** Time for running watched methods and sending their changes. Beyond it, watches run less often. Twenty seconds can be saved up. Default 50. */
   readonly watchMsPerSecond: number
   /** Calls that may create an actor whose name is new to the gateway. One minute can be saved up. Default 120. */
   readonly newActorsPerMinute: number

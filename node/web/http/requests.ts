@@ -95,9 +95,8 @@ async function serve(
     return serveDescription(guard, request, seat)
   const asked = decodePath(guard.owns(url.pathname) ? url.pathname.slice(path.length) : '')
   const isGet = method === 'GET'
-  const login = await guard.identify(request)
   const isWatch = isGet && headers.get('accept')?.includes(EVENTS)
-  const budget = guard.seats.assign(seat, login.account, isWatch ? 'connection' : 'request')
+  const { login, budget } = await guard.enter(seat, isWatch ? 'connection' : 'request', request)
   const wish = guard.find(isWatch ? 'watch' : 'call', asked)
   visit.concerns(wish, headers)
   if (!isGet && method !== 'POST') {
@@ -124,8 +123,7 @@ async function serve(
 
 /** Strangers do not learn what is exposed. */
 async function serveDescription(guard: Guard, request: Request, seat: Seat): Promise<Reply> {
-  const { account } = await guard.identify(request)
-  const budget = guard.seats.assign(seat, account, 'request')
+  const { budget } = await guard.enter(seat, 'request', request)
   const body = await guard.description()
   budget.checkAnswer(true)
   budget.bytes.pay(body.length)
@@ -139,12 +137,13 @@ async function serveStream(guard: Guard, request: Request, read: ReadBody, seat:
   const streams = Streams.of(guard.node)
   const address = headers.get(STREAM_HEADER)
   if (address !== null) {
-    const { user, account } = await guard.identify(request)
-    const budget = guard.seats.assign(seat, account, 'request')
+    const { login, budget } = await guard.enter(seat, 'request', request)
     const batch = await bodyOf(headers, read, limits, guard.seats, seat)
     // Hundreds of requests can be admitted before the first of their bodies is paid.
     const holding = budget.hold(batch.length)
-    await budget.inTurn('time', () => streams.forward(address, user.id, batch)).finally(() => holding(0))
+    await budget
+      .inTurn('time', () => streams.forward(address, login.user.id, batch))
+      .finally(() => holding(0))
     return { status: 204, headers: {}, body: null }
   }
   guard.seats.awaitHello(seat)

@@ -1,17 +1,19 @@
 // Knows what clients hold open: each WebSocket, event stream and unanswered request has a seat.
 //
-// - [strangers-make-room] Seats without a login have a pool of their own. When it is full, the address with the most
-//   loses its oldest connection. Refusing the newest would let silent connections keep everybody out.
+// - [strangers-make-room] Connections that have not said hello have a pool of their own. When it is full, the address with
+//   the most loses its oldest connection. Refusing the newest would let silent connections keep everybody out.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TokenBucket } from 'limiter'
 import type { Accounts } from './accounts.ts'
 import { type Budget, BYTES_OF } from './budget.ts'
+import { crowded, digestOf, KnownCredentials, Strangers } from './credentials.ts'
 import type { Settings } from './options.ts'
-import { gatewayFull, RequestRefused } from './problems.ts'
+import { RequestRefused } from './problems.ts'
 
 export interface Seat {
-  /** Undefined until the app has identified the user. */
+  readonly network: string
+  /** Undefined until the user is known. */
   budget: Budget | undefined
   /** Ends a connection that would not end by itself. */
   end: ((why: RequestRefused) => void | Promise<void>) | undefined
@@ -22,16 +24,13 @@ export interface Seat {
 const closed = (): RequestRefused =>
   new RequestRefused('UNAVAILABLE', 'This gateway is closed. Try another one.')
 
-const crowded = (): RequestRefused =>
-  new RequestRefused('TOO_MANY_REQUESTS', 'Too many connections are waiting for their login.')
-
 /** With IPv6, one machine has all addresses that share the first 64 bits. */
 const networkOf = (address: string): string =>
   address.includes('.') ? address : address.split('::', 1)[0]!.split(':', 4).join(':')
 
 const NO_ADDRESS = 'unknown'
 
-/** Requests that wait for the app's `user` may weigh this share of the memory for clients. */
+/** The requests of strangers may weigh this share of the memory for clients, and silent connections half as much. */
 const UNIDENTIFIED_SHARE = 0.25
 const PROMPT_REFUSALS_PER_SECOND = 100
 const LATE_REFUSAL_MS = 1000
@@ -44,7 +43,10 @@ export class Seats {
   readonly #accounts: Accounts
   /** With the function that takes the seat out of its budget. */
   readonly #ofUsers = new Map<Seat, () => void>()
-  readonly #strangers = new Map<Seat, string>()
+  readonly #known = new KnownCredentials()
+  readonly #strangers: Strangers
+  readonly #mostSilent: number
+  readonly #silent = new Set<Seat>()
   readonly #ofNetworks = new Map<string, Set<Seat>>()
   readonly #refusals = new TokenBucket({
     bucketSize: PROMPT_REFUSALS_PER_SECOND,
@@ -57,10 +59,9 @@ export class Seats {
     this.#accounts = accounts
     this.#settings = settings
     this.#refusals.content = PROMPT_REFUSALS_PER_SECOND
-  }
-
-  get #mostUnidentified(): number {
-    return (this.#accounts.clientBytes * UNIDENTIFIED_SHARE) / BYTES_OF.request
+    const room = (accounts.clientBytes * UNIDENTIFIED_SHARE) / BYTES_OF.request
+    this.#strangers = new Strangers(accounts.queue, room)
+    this.#mostSilent = Math.min(settings.limits.maxStrangers, room / 2)
   }
 
   /** For a connection that would last. */
@@ -71,21 +72,65 @@ export class Seats {
   /** `address`: undefined if a framework has the connection, or it is a Unix socket. */
   take(address: string | undefined): Seat {
     if (this.#phase === 'closed') throw closed()
-    const seat: Seat = { budget: undefined, end: undefined }
-    const network = address && networkOf(address)
-    if (network) this.#makeRoom(network)
-    const unidentified = this.#taken.size - this.#ofUsers.size
-    if (unidentified >= this.#mostUnidentified) throw gatewayFull()
+    const seat: Seat = {
+      network: address ? networkOf(address) : NO_ADDRESS,
+      budget: undefined,
+      end: undefined,
+    }
     this.#taken.add(seat)
-    if (network) this.#joinPool(seat, network)
     return seat
   }
 
-  /** Its client can keep this seat by being silent. So it is in the pool even without an address [strangers-make-room]. */
+  /** Its client can keep this seat by being silent [strangers-make-room]. */
   awaitHello(seat: Seat): void {
-    if (this.#strangers.has(seat)) return
-    this.#makeRoom(NO_ADDRESS)
-    this.#joinPool(seat, NO_ADDRESS)
+    if (this.#silent.size >= this.#mostSilent) {
+      const most = this.#ofNetworks.values().reduce((most, seats) => (seats.size > most.size ? seats : most))
+      const [oldest] = most
+      this.free(oldest!)
+      void oldest!.end?.(crowded())
+    }
+    this.#silent.add(seat)
+    this.#ofNetworks.set(seat.network, (this.#ofNetworks.get(seat.network) ?? new Set()).add(seat))
+  }
+
+  /**
+   * Runs `identify` in the turn of the request, and gives the seat to the account that it finds. Rejects like `identify`, or
+   * with RequestRefused.
+   */
+  async enter<Login extends { readonly account: string }>(
+    seat: Seat,
+    kind: 'connection' | 'request',
+    request: Request,
+    identify: () => Promise<Login>,
+  ): Promise<{ readonly login: Login; readonly budget: Budget }> {
+    this.#leavePool(seat)
+    const digest = digestOf(request)
+    const expected = this.#known.accountOf(digest)
+    const ask = async (): Promise<Login> => {
+      if (!this.#taken.has(seat)) throw seat.evicted ?? crowded() // or the client has left
+      return identify().catch((error: unknown) => {
+        if (error instanceof RequestRefused) this.#known.forget(digest)
+        this.#unassign(seat)
+        seat.budget = undefined // So the refusal is late during a flood.
+        throw error
+      })
+    }
+    const login = await (expected === undefined
+      ? this.#strangers.inTurn(seat.network, digest, this.#settings.limits.sendTimeoutMs, ask)
+      : this.assign(seat, expected, kind).fairTurn().then(ask)) // [known-credentials-pay-first]
+    if (login === undefined) {
+      if (this.#known.accountOf(digest) === undefined) throw crowded()
+      return this.enter(seat, kind, request, identify)
+    }
+    this.#known.remember(digest, login.account)
+    if (this.#known.accountOf(digest) !== undefined) this.#strangers.dismiss(seat.network, digest)
+    if (login.account !== expected) {
+      this.#unassign(seat)
+      seat.budget = undefined
+      await this.assign(seat, login.account, kind).fairTurn()
+    }
+    if (!this.#taken.has(seat)) throw seat.evicted ?? crowded()
+    return { login, budget: seat.budget! }
   }
 
   /** Counts as one request of the user. */
@@ -95,7 +140,6 @@ export class Seats {
     const { holdings } = budget
     budget.checkRoom(kind)
     budget.requests.pay(1)
-    this.#leavePool(seat)
     const bytes = holdings.hold(BYTES_OF[kind])
     const connections = kind === 'connection' ? holdings.hold(1, 'connections') : undefined
     const stopEviction =
@@ -117,6 +161,10 @@ export class Seats {
   free(seat: Seat): void {
     this.#taken.delete(seat)
     this.#leavePool(seat)
+    this.#unassign(seat)
+  }
+
+  #unassign(seat: Seat): void {
     this.#ofUsers.get(seat)?.()
     this.#ofUsers.delete(seat)
   }
@@ -145,29 +193,9 @@ export class Seats {
     await Promise.all([...this.#taken].map((seat) => seat.end?.(why)))
   }
 
-  /** [strangers-make-room]. A request cannot be ended: it only waits for the app's `user`. */
-  #makeRoom(network: string): void {
-    // Silent connections must not reach the limit at which the newest is refused.
-    if (this.#strangers.size < Math.min(this.#settings.limits.maxStrangers, this.#mostUnidentified / 2))
-      return
-    const most = this.#ofNetworks.values().reduce((most, seats) => (seats.size > most.size ? seats : most))
-    const oldest = most.values().find(({ end }) => end !== undefined)
-    if (oldest !== undefined) {
-      this.free(oldest)
-      void oldest.end!(crowded())
-    } else if (this.#ofNetworks.get(network)?.size === most.size) throw crowded()
-  }
-
-  #joinPool(seat: Seat, network: string): void {
-    this.#strangers.set(seat, network)
-    this.#ofNetworks.set(network, (this.#ofNetworks.get(network) ?? new Set()).add(seat))
-  }
-
   #leavePool(seat: Seat): void {
-    const network = this.#strangers.get(seat)
-    if (network === undefined) return
-    this.#strangers.delete(seat)
-    const seats = this.#ofNetworks.get(network)!
-    if (seats.delete(seat) && seats.size === 0) this.#ofNetworks.delete(network)
+    if (!this.#silent.delete(seat)) return
+    const seats = this.#ofNetworks.get(seat.network)!
+    if (seats.delete(seat) && seats.size === 0) this.#ofNetworks.delete(seat.network)
   }
 }
