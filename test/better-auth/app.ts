@@ -24,6 +24,11 @@ export const authOn = (node: MeshNode) => betterAuth(optionsOn(node))
 
 export const person = (name: string) => ({ name, email: `${name}@example.com`, password })
 
+export const times = <Result>(length: number, work: (n: number) => Promise<Result>): Promise<Result[]> =>
+  Promise.all(Array.from({ length }, (_, n) => work(n)))
+export const byId = (value: string) => [{ field: 'id', value }]
+export const inDays = (days: number): Date => new Date(Date.now() + days * 24 * 3600_000)
+
 /** What a browser sends after this response. */
 export const cookiesOf = ({ headers }: Response): Headers =>
   new Headers({

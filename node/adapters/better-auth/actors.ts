@@ -9,7 +9,7 @@
 
 import { hash } from 'node:crypto'
 import { Actor, type ActorOptions, index, type KeyPart, PublicError, snapshot, unique } from '../../index.ts'
-import { type Fields, matches, type Patch, patched, type Where } from './conditions.ts'
+import { type Fields, isSame, matches, type Patch, patched, type Where } from './conditions.ts'
 
 /** An expired record stays for this long, so that Better Auth can still tell an expired code from a wrong one. */
 const GRACE_MS = 3600_000
@@ -22,6 +22,8 @@ export interface StoredReference {
   readonly parent: string
   readonly target: string
   readonly onDelete: string
+  /** That of the parent, if it was known when `field` was set. A sweep finds the children of a deleted record by it. */
+  readonly incarnation?: string | undefined
 }
 
 export interface Stored<Own extends Fields = Fields> {
@@ -85,6 +87,9 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
           key: [parent, JSON.stringify([model, field, target, onDelete])],
         })),
     ),
+    parents: index<readonly [incarnation: string], undefined, Stored>(({ references }) =>
+      references.map(({ incarnation }) => incarnation !== undefined && { key: [incarnation] }),
+    ),
     unique: unique<string, undefined, Stored>(({ model, fields, unique }) =>
       unique.map((group) => ({
         key: digest(JSON.stringify([model, group, group.map((field) => fields[field])])),
@@ -114,29 +119,48 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
   }
 
   /** @internal Changes the present values, so that many requests can count in one record without a conflict. */
-  patch(expected: Expected, patch: Patch, defaults: Fields): Stored {
+  patch(expected: Expected, patch: Patch): Stored {
     this.check(expected)
-    const before = snapshot(this.state) as Stored
-    this.#store({ ...before, fields: patched({ ...defaults, ...before.fields }, patch) })
+    this.#patch([patch])
     return this.state
   }
 
-  /** @internal A deletion that may come late, or twice. */
-  discard(expected: Expected): void {
-    if (this.#is(expected) || this.state.incarnation === '') this.context.deleteSelf()
+  /** @internal A change that comes after its commit, so the record may no longer be as expected. */
+  amend(expected: Expected, patches: readonly Patch[]): undefined {
+    if (this.#is(expected)) this.#patch(patches)
+    else if (this.state.incarnation === '') this.context.deleteSelf()
   }
 
-  /** @internal Deletes other records, if they still meet `where`. It is called on an actor that is no record itself. */
-  async sweep(
-    type: string,
-    records: readonly (readonly [name: string, incarnation: string])[],
-    where: Where,
-  ): Promise<void> {
-    const kind = type === AuthUser.actorName ? AuthUser : AuthRecord
-    await Promise.all(
-      records.map(([name, incarnation]) => this.context.actor(kind, name).discard({ incarnation, where })),
-    )
-    this.context.deleteSelf()
+  /** @internal A deletion that may come late, or twice. Gives the incarnation that it has deleted. */
+  discard(expected: Expected): string | undefined {
+    const isExpected = this.#is(expected)
+    if (isExpected || this.state.incarnation === '') this.context.deleteSelf()
+    return isExpected ? expected.incarnation : undefined
+  }
+
+  /** @internal Follows `onDelete` for the parents with these incarnations. Gives its own if that deletes it. */
+  release(parents: readonly string[]): string | undefined {
+    const { incarnation, references } = this.state
+    const lost = references.filter((each) => parents.includes(each.incarnation ?? ''))
+    if (incarnation === '' || lost.some(({ onDelete }) => onDelete === 'cascade'))
+      return this.discard({ incarnation }) || undefined
+    this.#patch([{ set: Object.fromEntries(lost.map(({ field }) => [field, null])) }])
+    return undefined
+  }
+
+  /** A patch takes no unique value and no parent. It gives up those of the fields that it changes. */
+  #patch(patches: readonly Patch[]): void {
+    const before = snapshot(this.state) as Stored
+    const fields = patches.reduce(patched, before.fields)
+    const isKept = (field: string): boolean => isSame(before.fields[field], fields[field])
+    this.#store({
+      ...before,
+      fields,
+      unique: before.unique.filter((group) => group.every(isKept)),
+      references: before.references.map((each) =>
+        isKept(each.field) ? each : { ...each, incarnation: undefined },
+      ),
+    })
   }
 
   #is({ incarnation, revision = this.state.revision, where = [] }: Expected): boolean {
@@ -191,6 +215,3 @@ export class AuthSequence extends Actor<{ last: number }> {
     return ++this.state.last
   }
 }
-
-/** The classes that `meshAdapter` needs, whichever plugins you use: `actors: { ...authActors, Room }`. */
-export const authActors = { AuthUser, AuthRecord, AuthSequence }

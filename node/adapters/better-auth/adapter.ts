@@ -1,6 +1,7 @@
 // Translates the operations of Better Auth into those of a draft. Outside of a transaction, each has a draft of its own.
 //
 // - [auth-no-drafted-login] A response has no cookie from a transaction whose commit has failed.
+// - [auth-no-false-sign-out] A response has no status of success if the adapter has failed to delete a session for it.
 
 import { randomUUID } from 'node:crypto'
 import type { BetterAuthOptions } from '@better-auth/core'
@@ -14,11 +15,19 @@ import {
   type ModelTarget,
 } from '@better-auth/core/db/adapter'
 import { BadInputError, type MeshNode } from '../../index.ts'
-import { AuthSequence, type Stored } from './actors.ts'
-import { type Fields, oneOf, type Patch, type Where } from './conditions.ts'
-import { type AuthDraft, asApp, atomically, falseIfBeaten, RECORDS_AT_ONCE, untilDone } from './draft.ts'
+import { AuthRecord, AuthSequence, AuthUser, type Stored } from './actors.ts'
+import { type Fields, oneOf, type Patch, type Sorting, type Where } from './conditions.ts'
+import { AuthCounters, countersOn } from './counters.ts'
+import { type AuthDraft, asApp, atomically, falseIfBeaten, untilDone } from './draft.ts'
 import { actorName, type Model, modelsOf } from './models.ts'
-import { chunksOf, find, idsOf } from './queries.ts'
+import { chunksOf, find, idsOf, type Row, sorted } from './queries.ts'
+import { AuthSweep, RECORDS_AT_ONCE } from './sweep.ts'
+
+/** The classes that `meshAdapter` needs, whichever plugins you use: `actors: { ...authActors, Room }`. */
+export const authActors = { AuthUser, AuthRecord, AuthSequence, AuthSweep, AuthCounters }
+
+/** The page of an admin's list of users, as Better Auth documents it. */
+const USERS_PER_PAGE = 100
 
 interface Scope {
   node(): Promise<MeshNode>
@@ -38,7 +47,17 @@ export function meshAdapter(
     isInTransaction: () => false,
     run: async (work) => atomically(await outside.node(), work),
   }
-  return (options) => adapterIn(outside, options)
+  return (options) => adapterIn(outside, withoutDefaultLimit(options))
+}
+
+/**
+ * Better Auth gives 100 records to a query that names no limit, also where it means all. It would revoke only 100 of a user's
+ * other sessions, or of a session's tokens, and answer with success.
+ */
+function withoutDefaultLimit(options: BetterAuthOptions): BetterAuthOptions {
+  const database = options.advanced?.database
+  const defaultFindManyLimit = database?.defaultFindManyLimit ?? Infinity
+  return { ...options, advanced: { ...options.advanced, database: { ...database, defaultFindManyLimit } } }
 }
 
 function adapterIn(scope: Scope, options: BetterAuthOptions): DBAdapter {
@@ -113,6 +132,24 @@ function rememberLogin(): () => void {
   }
 }
 
+/** The ends of the latest operations of each request. */
+const latestOperations = new WeakMap<object, Promise<unknown>[]>()
+
+/**
+ * Runs a search or a deletion for the present request. A revocation begins one of each for all sessions of a user at once, and
+ * thousands would time out together. So each operation waits for the 64th before it.
+ */
+function forRequest<Result>(model: Model, operation: () => Promise<Result>): Promise<Result> {
+  const request = tryGetCurrentAuthEndpointContext()
+  if (request === undefined) return operation()
+  const latest = latestOperations.get(request) ?? []
+  latestOperations.set(request, latest)
+  const result = latest.length < RECORDS_AT_ONCE ? operation() : latest.shift()!.then(operation)
+  // A sign-out only logs the error of a session that it could not find or delete, and would answer with 200.
+  latest.push(result.catch(() => model.name === 'session' && request.setStatus?.(503))) // [auth-no-false-sign-out]
+  return result
+}
+
 type Query = ModelTarget & {
   readonly where?: CleanedWhere[] | undefined
   readonly select?: string[] | undefined
@@ -129,7 +166,7 @@ function translate(schema: BetterAuthDBSchema, models: ReadonlyMap<string, Model
   )
   columns.set('id', 'id')
   const fieldOf = (column: string): string => columns.get(column) ?? column
-  const valueIn = ({ fields }: Stored, field: string): unknown =>
+  const valueIn = ({ fields }: Row, field: string): unknown =>
     fields[field] === undefined ? (model.defaults[field] ?? null) : fields[field]
   const where: Where = (query.where ?? []).map(({ field: column, value, ...rest }) => {
     const field = fieldOf(column)
@@ -142,10 +179,10 @@ function translate(schema: BetterAuthDBSchema, models: ReadonlyMap<string, Model
     where,
     fieldsOf: (row: unknown): Fields =>
       Object.fromEntries(Object.entries(row ?? {}).map(([column, value]) => [fieldOf(column), value])),
-    rowOf: <Row>(record: Stored | undefined): Row =>
+    rowOf: <Result>(record: Row | undefined): Result =>
       (record
         ? Object.fromEntries(selected.map(([column, field]) => [column, valueIn(record, field)]))
-        : null) as Row,
+        : null) as Result,
   }
 }
 
@@ -156,46 +193,49 @@ function operations(scope: Scope, schema: BetterAuthDBSchema, options: BetterAut
     options.advanced?.database?.generateId === 'serial'
       ? scope.node().then((node) => asApp(() => node.actor(AuthSequence, name).next()))
       : randomUUID()
+  const tableOf = (model: Model): Table =>
+    model.name === 'rateLimit' ? counterTable(scope, model, options) : recordTable(scope, model)
   const deleteMany = (query: Query): Promise<number> => {
     const { model, where } = read(query)
-    return inBatches(scope, model, where, (draft, batch) => draft.delete(model, batch))
+    return forRequest(model, () => tableOf(model).deleteMany(where))
   }
   return {
     async create(query) {
       const { model, fieldsOf, rowOf } = read(query)
       const fields = { ...fieldsOf(query.data), id: query.data['id'] ?? (await newId(model)) }
-      return rowOf(await scope.run((draft) => draft.create(model, fields)))
+      return rowOf(await tableOf(model).create(fields))
     },
     async findOne(query) {
       const { model, where, rowOf } = read(query)
-      return rowOf((await scope.run((draft) => draft.find(model, where, 1)))[0])
+      return rowOf((await tableOf(model).find(where, 1))[0])
     },
     async findMany({ sortBy, offset = 0, limit, ...query }) {
       const { model, where, rowOf } = read(query)
-      const records = await scope.run((draft) => draft.find(model, where, offset + limit, sortBy))
+      const isPage = limit === Infinity && model.name === 'user' && !where.some(({ field }) => field === 'id')
+      const end = offset + (isPage ? USERS_PER_PAGE : limit)
+      const records = await forRequest(model, () => tableOf(model).find(where, end, sortBy))
       return records.slice(offset).map((record) => rowOf(record))
     },
     count(query) {
       const { model, where } = read(query)
-      return scope.run((draft) => draft.count(model, where))
+      return tableOf(model).count(where)
     },
     async update(query) {
       const { model, where, fieldsOf, rowOf } = read(query)
-      return rowOf(await update(scope, model, where, { set: fieldsOf(query.update) }, Infinity))
+      return rowOf(await tableOf(model).update(where, { set: fieldsOf(query.update) }, Infinity))
     },
     async incrementOne(query) {
       const { model, where, fieldsOf, rowOf } = read(query)
       const patch = { set: fieldsOf(query.set), increment: fieldsOf(query.increment) }
-      return rowOf(await update(scope, model, where, patch, 1))
+      return rowOf(await tableOf(model).update(where, patch, 1))
     },
     updateMany(query) {
       const { model, where, fieldsOf } = read(query)
-      const patch = { set: fieldsOf(query.update) }
-      return inBatches(scope, model, where, (draft, batch) => draft.update(model, batch, patch))
+      return tableOf(model).updateMany(where, { set: fieldsOf(query.update) })
     },
     async consumeOne(query) {
       const { model, where, rowOf } = read(query)
-      return rowOf((await scope.run((draft) => draft.consume(model, where)))[0])
+      return rowOf(await tableOf(model).consume(where))
     },
     async delete(query) {
       if (query.where.length > 0) await deleteMany(query)
@@ -204,28 +244,54 @@ function operations(scope: Scope, schema: BetterAuthDBSchema, options: BetterAut
   }
 }
 
-/** An update of one record that concerns no other needs no draft, so the requests of a rate limit do not conflict. */
+type Table = ReturnType<typeof recordTable>
+
+const recordTable = (scope: Scope, model: Model) => ({
+  create: (fields: Fields) => scope.run<Row>((draft) => draft.create(model, fields)),
+  find: (where: Where, limit: number, by?: Sorting) =>
+    scope.run<Row[]>((draft) => draft.find(model, where, limit, by)),
+  count: (where: Where) => scope.run((draft) => draft.count(model, where)),
+  update: (where: Where, patch: Patch, limit: number): Promise<Row | undefined> =>
+    update(scope, model, where, patch, limit),
+  updateMany: (where: Where, patch: Patch) =>
+    inBatches(scope, model, where, (draft, batch) => draft.update(model, batch, patch)),
+  consume: (where: Where) =>
+    scope.run<Row | undefined>(async (draft) => (await draft.consume(model, where))[0]),
+  deleteMany: (where: Where) => inBatches(scope, model, where, (draft, batch) => draft.delete(model, batch)),
+})
+
+function counterTable(scope: Scope, model: Model, options: BetterAuthOptions): Table {
+  const counters = async () => countersOn(await scope.node(), options)
+  const find = async (where: Where) => (await counters()).find(where)
+  const write = async (where: Where, patch?: Patch, limit?: number) =>
+    (await counters()).write(where, patch, limit)
+  return {
+    create: async (fields) => (await counters()).create(fields),
+    find: async (where, limit, by) => sorted(model, await find(where), by).slice(0, limit),
+    count: async (where) => (await find(where)).length,
+    update: async (where, patch, limit) => (await write(where, patch, limit))[0],
+    updateMany: async (where, patch) => (await write(where, patch)).length,
+    consume: async (where) => (await write(where, undefined, 1))[0],
+    deleteMany: async (where) => (await write(where)).length,
+  }
+}
+
+/** An update of one record that concerns no other needs no draft, so the requests that count the uses of an API key do not conflict. */
 async function update(scope: Scope, model: Model, where: Where, patch: Patch, limit: number) {
   const inDraft = async () => (await scope.run((draft) => draft.update(model, where, patch, limit)))[0]
-  const changes = (field: string): boolean => field in patch.set || field in (patch.increment ?? {})
+  const isChanged = (field: string): boolean => field in patch.set || field in (patch.increment ?? {})
   const constrained = ['id', ...model.unique.flat(), ...model.parents.map(({ field }) => field)]
-  if (scope.isInTransaction() || constrained.some(changes)) return inDraft()
+  if (scope.isInTransaction() || constrained.some(isChanged)) return inDraft()
   const node = await scope.node()
   return untilDone<Stored | undefined>(async () => {
     const [record, another] = await find(node, model, where, Math.min(limit, 2))
     if (record === undefined) return undefined
-    if (another !== undefined || record.unique.flat().some(changes)) return inDraft()
+    if (another !== undefined || record.unique.flat().some(isChanged)) return inDraft()
     const actor = node.actor(model.type, actorName(model, record.fields['id']))
     const expected = { incarnation: record.incarnation, where }
-    return asApp(() => actor.patch(expected, patch, model.defaults)).catch(falseIfBeaten)
+    return asApp(() => actor.patch(expected, { ...patch, defaults: model.defaults })).catch(falseIfBeaten)
   })
 }
-
-/**
- * The last write of several batches for each model. They take turns, because many requests at once ask to delete all old
- * counters of the rate limit. After a flood, each of them would read all counters, and compete for each batch.
- */
-const largeWrites = new WeakMap<Model, Promise<unknown>>()
 
 /** Outside of a transaction, any number of records can be written, with one commit for each batch. Gives their number. */
 async function inBatches(
@@ -235,18 +301,8 @@ async function inBatches(
   write: (draft: AuthDraft, batch: Where) => Promise<readonly Stored[]>,
 ): Promise<number> {
   if (scope.isInTransaction()) return (await scope.run((draft) => write(draft, where))).length
-  const node = await scope.node()
-  const writeAll = async (ids: readonly unknown[]): Promise<number> => {
-    let written = 0
-    for (const batch of chunksOf(ids, RECORDS_AT_ONCE))
-      written += (await scope.run((draft) => write(draft, [oneOf('id', batch), ...where]))).length
-    return written
-  }
-  const first = await idsOf(node, model, where, RECORDS_AT_ONCE + 1)
-  if (first.length <= RECORDS_AT_ONCE) return writeAll(first)
-  const written = Promise.allSettled([largeWrites.get(model)]).then(async () =>
-    writeAll(await idsOf(node, model, where)),
-  )
-  largeWrites.set(model, written)
+  let written = 0
+  for (const batch of chunksOf(await idsOf(await scope.node(), model, where), RECORDS_AT_ONCE))
+    written += (await scope.run((draft) => write(draft, [oneOf('id', batch), ...where]))).length
   return written
 }

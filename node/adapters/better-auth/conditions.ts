@@ -15,6 +15,8 @@ export type Where = readonly Condition[]
 export interface Patch {
   readonly set: Fields
   readonly increment?: Fields
+  /** For a record that is older than a field. */
+  readonly defaults?: Fields
 }
 
 export interface Sorting {
@@ -55,21 +57,43 @@ export function compare(first: unknown, second: unknown): number {
   return a < b ? -1 : a > b ? 1 : Number.NaN
 }
 
-function holds(fields: Fields, { field, operator = 'eq', value, mode, fallback = null }: Condition): boolean {
+/** For a call to one record: a condition on a list, which can have thousands of values, becomes one on the present value. */
+export function narrowed(where: Where, fields: Fields): Where {
+  return where.map((condition) => {
+    const { field, operator, fallback = null } = condition
+    const own = fields[field] === undefined ? fallback : fields[field]
+    if ((operator !== 'in' && operator !== 'not_in') || (own !== null && typeof plain(own) === 'object'))
+      return condition
+    return holds(fields, condition)
+      ? { ...condition, operator: 'eq', value: own }
+      : { ...condition, operator: 'in', value: [] }
+  })
+}
+
+/** The values of each `in` and `not_in`. Without a set, a list would be searched once for each of its records. */
+const lists = new WeakMap<Condition, ReadonlySet<unknown>>()
+
+function holds(fields: Fields, condition: Condition): boolean {
+  const { field, operator = 'eq', value, mode, fallback = null } = condition
   const fold = (each: unknown): unknown =>
     mode === 'insensitive' && typeof each === 'string' ? each.toLowerCase() : plain(each)
   const [own, given] = [fold(fields[field] === undefined ? fallback : fields[field]), fold(value)]
   const order = own === null || (given ?? null) === null ? Number.NaN : compare(own, given)
   const areTexts = typeof own === 'string' && typeof given === 'string'
+  const isListed = (): boolean => {
+    const values = lists.get(condition) ?? new Set([value].flat().map(fold))
+    lists.set(condition, values)
+    return values.has(own)
+  }
   switch (operator) {
     case 'eq':
       return own === given
     case 'ne':
       return own !== given
     case 'in':
-      return own !== null && [value].flat().some((each) => fold(each) === own)
+      return own !== null && isListed()
     case 'not_in':
-      return [value].flat().every((each) => fold(each) !== own)
+      return !isListed()
     case 'lt':
       return order < 0
     case 'lte':
@@ -87,7 +111,8 @@ function holds(fields: Fields, { field, operator = 'eq', value, mode, fallback =
   }
 }
 
-export function patched(fields: Fields, { set, increment = {} }: Patch): Fields {
+export function patched(stored: Fields, { set, increment = {}, defaults }: Patch): Fields {
+  const fields = { ...defaults, ...stored }
   const sums = Object.entries(increment).map(([field, by]) => [
     field,
     Number(fields[field] ?? 0) + Number(by),

@@ -11,20 +11,21 @@
 //
 // - [auth-commit-checks] A commit changes a record only if that is still as its draft relied on.
 // - [auth-no-orphans] A commit that adds a child locks its parent, and each record whose deletion would cascade to that.
-//   One that deletes a record looks for new descendants under its lock, so it need not lock all of them.
+//   So a deleted record gets no further descendant, and a sweep finds those that came after the draft had looked.
 
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { currentScope } from '../../actors/call/scope.ts'
 import { outside } from '../../api/running-call.ts'
 import { BadInputError, MeshError, type MeshNode, TakenError, type Transaction } from '../../index.ts'
-import { AuthRecord, CONFLICT, conflict, type Expected, type Stored, type StoredReference } from './actors.ts'
+import { AuthUser, CONFLICT, conflict, type Expected, type Stored, type StoredReference } from './actors.ts'
 import {
   type Condition,
   equalTo,
   type Fields,
   isSame,
   matches,
+  narrowed,
   oneOf,
   type Patch,
   patched,
@@ -33,9 +34,12 @@ import {
 } from './conditions.ts'
 import { actorName, type Model, type Reference } from './models.ts'
 import { chunksOf, count, find, namesWith, sorted, unknownChildren } from './queries.ts'
+import { AuthSweep, RECORDS_AT_ONCE, type Sweep, TAKE_OVER_MS } from './sweep.ts'
 
-/** A transaction may call 256 actors. Far fewer also fit into its five seconds on a busy machine. */
-export const RECORDS_AT_ONCE = 64
+/** A transaction may change 8 MiB of one actor. */
+const WRITES_PER_SWEEP = 4096
+/** The rank of a write that follows from the deletion of a parent. */
+const CONSEQUENCE = Number.MAX_SAFE_INTEGER
 
 /** Each conflict means that another request has succeeded. The pauses between this many add up to about twelve seconds. */
 const MAX_ATTEMPTS = 50
@@ -52,9 +56,25 @@ interface Lock {
 interface Write extends Lock {
   /** Undefined for a deletion. */
   readonly next: Stored | undefined
-  /** If there are too many writes for one transaction, deletions with a high rank follow it. Rank 0 never does. */
+  /**
+   * The number of records that its operation writes. If a draft is too large for one transaction, the writes with a high rank
+   * are left to a sweep. Rank 0 never is: such a write takes an ID or a unique value, or moves a record to another parent.
+   */
   readonly rank: number
+  /** A sweep applies `patches`, or deletes the record, if that still meets `where`. */
+  readonly where: Where
+  readonly patches: readonly Patch[]
+  /** Whether a sweep finds the record by its deleted parent, and needs no list. */
+  readonly isImplied: boolean
 }
+
+/** Why a write is made: `field` has named a deleted record. A sweep makes the same write for the incarnations in `parents`. */
+interface Cause {
+  readonly field: string
+  readonly parents: ReadonlySet<string>
+}
+
+type Children = Reference & { readonly condition: Condition }
 
 const keyOf = (model: Model, name: string): string => `${model.name}/${name}`
 const nameOf = (model: Model, { fields }: Stored): string => actorName(model, fields['id'])
@@ -66,11 +86,8 @@ const childrenOf = (records: readonly Stored[], { field, target }: Reference): C
     records.map(({ fields }) => fields[target]),
   )
 
-/** A record keeps the references that only another release knows. */
-const referencesOf = ({ parents }: Model, before?: Stored): StoredReference[] => [
-  ...(before?.references.filter(({ field }) => !parents.some((each) => each.field === field)) ?? []),
-  ...parents.map(({ field, parent, target, onDelete }) => ({ field, parent: parent.name, target, onDelete })),
-]
+const isRestricting = ({ onDelete }: Reference): boolean =>
+  onDelete === 'restrict' || onDelete === 'no action'
 
 /** Makes a write. It is no part of the method, job or step that has called Better Auth, which could not begin a transaction. */
 export const asApp = <Result>(write: () => Promise<Result>): Promise<Result> =>
@@ -111,7 +128,7 @@ export class AuthDraft {
   readonly #writes = new Map<string, Write>()
   readonly #parents = new Map<string, Lock>()
   /** The deleted records that may have children. */
-  readonly #removed: { readonly model: Model; readonly records: readonly Stored[] }[] = []
+  readonly #removed: { model: Model; records: readonly Stored[]; children: readonly Children[] }[] = []
 
   constructor(node: MeshNode) {
     this.#node = node
@@ -132,30 +149,37 @@ export class AuthDraft {
   }
 
   async create(model: Model, fields: Fields): Promise<Stored> {
-    const [unique] = await Promise.all([this.#admit(model, fields), this.#refuseTaken(model, fields, ['id'])])
+    const [{ unique, references }] = await Promise.all([
+      this.#admit(model, fields),
+      this.#refuseTaken(model, fields, ['id']),
+    ])
     const next = {
       model: model.name,
       fields,
       unique,
-      references: referencesOf(model),
+      references,
       expires: model.expires,
       incarnation: randomUUID(),
       revision: 0,
     }
-    this.#write({ model, name: nameOf(model, next), expected: { incarnation: '' }, next, rank: 0 })
+    this.#write(model, next, { expected: { incarnation: '' }, next, rank: 0, where: [], patches: [] })
     return next
   }
 
-  async update(model: Model, where: Where, patch: Patch, limit = Infinity): Promise<Stored[]> {
+  async update(model: Model, where: Where, given: Patch, limit = Infinity, cause?: Cause): Promise<Stored[]> {
+    const patch = { ...given, defaults: model.defaults }
+    const records = await this.find(model, where, limit)
     const updated: Stored[] = []
-    for (const before of await this.find(model, where, limit)) {
+    for (const before of records) {
       const { incarnation, revision } = before
-      const fields = patched({ ...model.defaults, ...before.fields }, patch)
+      const fields = patched(before.fields, patch)
       if (fields['id'] !== before.fields['id'])
         throw new BadInputError(`The ID of a ${model.name} cannot change. Create another one instead.`)
-      const unique = await this.#admit(model, fields, before)
-      const next = { ...before, fields, unique, references: referencesOf(model, before) }
-      this.#write({ model, name: nameOf(model, next), expected: { incarnation, revision }, next, rank: 0 })
+      const { unique, references, isConstrained } = await this.#admit(model, fields, before)
+      const next = { ...before, fields, unique, references }
+      const rank = cause ? CONSEQUENCE : isConstrained ? 0 : records.length
+      const expected = { incarnation, revision }
+      this.#write(model, before, { expected, next, rank, where, patches: [patch] }, cause)
       updated.push(next)
     }
     return updated
@@ -164,73 +188,105 @@ export class AuthDraft {
   /** Deletes one record, and gives it exactly as it was then. */
   async consume(model: Model, where: Where): Promise<Stored[]> {
     const records = await this.find(model, where, 1)
-    await this.#remove(model, records, 0, ({ incarnation, revision }) => ({ incarnation, revision }))
+    await this.#remove(model, records, ({ incarnation, revision }) => ({ incarnation, revision }), 0)
     return records
   }
 
   /** A change that leaves a record within `where` is no conflict. So a thief cannot keep a session by refreshing it. */
-  async delete(model: Model, where: Where, rank?: number): Promise<Stored[]> {
+  async delete(model: Model, where: Where, cause?: Cause): Promise<Stored[]> {
     const records = await this.find(model, where)
-    await this.#remove(model, records, rank, ({ incarnation }) => ({ incarnation, where }))
+    const expect = ({ incarnation, fields }: Stored) => ({ incarnation, where: narrowed(where, fields) })
+    await this.#remove(model, records, expect, cause ? CONSEQUENCE : records.length, cause)
     return records
   }
 
   async #remove(
     model: Model,
     records: readonly Stored[],
-    givenRank: number | undefined,
     expect: (record: Stored) => Expected,
-  ) {
+    rank: number,
+    cause?: Cause,
+  ): Promise<void> {
     if (records.length === 0) return
     const children = await this.#children(model, records)
-    // The record with which a cascade begins is never left to a send [auth-no-orphans].
-    const rank = givenRank ?? (children.length > 0 && !model.expires ? 0 : records.length)
-    for (const { child, onDelete, condition } of children)
-      if (['restrict', 'no action'].includes(onDelete) && (await this.find(child, [condition], 1)).length > 0)
+    for (const { child, condition } of children.filter(isRestricting))
+      if ((await this.find(child, [condition], 1)).length > 0)
         throw new BadInputError(`A ${child.name} still refers to this ${model.name}. Delete that first.`)
-    for (const record of records)
-      this.#write({ model, name: nameOf(model, record), expected: expect(record), next: undefined, rank })
-    if (children.length > 0) this.#removed.push({ model, records })
+    for (const record of records) {
+      const expected = expect(record)
+      const write = { expected, next: undefined, rank, where: expected.where ?? [], patches: [] }
+      this.#write(model, record, write, cause)
+    }
+    if (children.length > 0 && !model.mayBeOutlived) this.#removed.push({ model, records, children })
+    const parents = new Set(model.mayBeOutlived ? [] : records.map(({ incarnation }) => incarnation))
     for (const { child, field, onDelete, condition } of children) {
       const value = onDelete === 'set default' ? (child.defaults[field] ?? null) : null
-      if (onDelete === 'cascade') await this.delete(child, [condition], Number.MAX_SAFE_INTEGER)
-      else await this.update(child, [condition], { set: { [field]: value } })
+      if (onDelete === 'cascade') await this.delete(child, [condition], { field, parents })
+      else {
+        const cause = { field, parents: value === null ? parents : new Set<string>() }
+        await this.update(child, [condition], { set: { [field]: value } }, Infinity, cause)
+      }
     }
   }
 
-  async #children(model: Model, records: readonly Stored[]) {
+  async #children(model: Model, records: readonly Stored[]): Promise<Children[]> {
     const references = [...model.children, ...(await unknownChildren(this.#node, model))]
     return references.map((reference) => ({ ...reference, condition: childrenOf(records, reference) }))
   }
 
   /** The first write to a record says what the draft relies on, and the last one what becomes of it. */
-  #write(write: Write): void {
-    const key = keyOf(write.model, write.name)
-    const earlier = this.#writes.get(key)
-    this.#writes.set(key, earlier ? { ...earlier, next: write.next, rank: 0 } : write)
+  #write(
+    model: Model,
+    record: Stored,
+    given: Omit<Write, 'model' | 'name' | 'isImplied'>,
+    cause?: Cause,
+  ): void {
+    const name = nameOf(model, record)
+    const reference = record.references.find(({ field }) => field === cause?.field)
+    const isImplied = cause?.parents.has(reference?.incarnation ?? '') ?? false
+    const write = { ...given, model, name, isImplied, where: narrowed(given.where, record.fields) }
+    const earlier = this.#writes.get(keyOf(model, name))
+    this.#writes.set(keyOf(model, name), earlier ? merged(earlier, write) : write)
   }
 
-  /** Checks the unique values and the parents that a write adds, and gives the unique groups that the record then holds. */
-  async #admit(model: Model, fields: Fields, before?: Stored): Promise<Stored['unique']> {
+  /** Checks the unique values and the parents that a write adds, and gives those that the record then has. */
+  async #admit(model: Model, fields: Fields, before?: Stored) {
     const old = before && { ...model.defaults, ...before.fields }
     const isNew = (field: string): boolean => !isSame(old?.[field], fields[field])
     const isSet = (field: string): boolean => (fields[field] ?? null) !== null
     const taken = model.unique.filter((group) => group.every(isSet) && group.some(isNew))
-    const references = model.parents.filter(({ field }) => isNew(field))
-    await Promise.all([
+    const storedReference = async (reference: Reference): Promise<StoredReference> => {
+      const { field, parent, target, onDelete } = reference
+      const incarnation = isNew(field)
+        ? await this.#relyOnParent(reference, fields, new Set())
+        : before?.references.find((each) => each.field === field)?.incarnation
+      return { field, parent: parent.name, target, onDelete, incarnation }
+    }
+    const [known] = await Promise.all([
+      Promise.all(model.parents.map(storedReference)),
       ...taken.map((group) => this.#refuseTaken(model, fields, group)),
-      ...references.map((reference) => this.#relyOnParent(reference, fields, new Set())),
     ])
-    return [...(before?.unique.filter((group) => !group.some(isNew)) ?? []), ...taken]
+    // A record keeps the references that only another release knows.
+    const unknown = (before?.references ?? [])
+      .filter(({ field }) => !known.some((each) => each.field === field))
+      .map((each) => (isNew(each.field) ? { ...each, incarnation: undefined } : each))
+    return {
+      unique: [...(before?.unique.filter((group) => !group.some(isNew)) ?? []), ...taken],
+      references: [...unknown, ...known],
+      isConstrained:
+        taken.length > 0 ||
+        known.some(({ field, onDelete }) => isNew(field) && (isSet(field) || onDelete === 'cascade')),
+    }
   }
 
+  /** Gives the incarnation of the parent, if `field` names another record. */
   async #relyOnParent(
     { child, field, parent, target }: Reference,
     fields: Fields,
     seen: Set<string>,
-  ): Promise<void> {
+  ): Promise<string | undefined> {
     const where = [oneOf(target, [fields[field]])]
-    if ((fields[field] ?? null) === null || (parent === child && matches(fields, where))) return
+    if ((fields[field] ?? null) === null || (parent === child && matches(fields, where))) return undefined
     const [record] = await this.find(parent, where, 1)
     if (record === undefined)
       throw new BadInputError(
@@ -238,13 +294,14 @@ export class AuthDraft {
       )
     const name = nameOf(parent, record)
     const key = keyOf(parent, name)
-    if (seen.has(key)) return
+    if (seen.has(key)) return record.incarnation
     seen.add(key)
     const cascades = parent.parents.filter(({ onDelete }) => onDelete === 'cascade')
     const unmoved = cascades.map(({ field }) => equalTo(field, record.fields[field] ?? null))
     const expected = { incarnation: record.incarnation, where: [...where, ...unmoved] }
     this.#parents.set(key, { model: parent, name, expected })
     await Promise.all(cascades.map((above) => this.#relyOnParent(above, record.fields, seen)))
+    return record.incarnation
   }
 
   /**
@@ -264,46 +321,61 @@ export class AuthDraft {
     const actor = (from: Source, { model, name }: Lock) => from.actor(model.type, name)
     const writes = [...this.#writes.values()].sort((a, b) => a.rank - b.rank)
     const parents = [...this.#parents].filter(([key]) => !this.#writes.has(key)).map(([, lock]) => lock)
-    const { now = [], later = [] } = Object.groupBy(writes, ({ rank }, n) =>
-      rank === 0 || n < RECORDS_AT_ONCE ? 'now' : 'later',
+    const isSmall = writes.length <= RECORDS_AT_ONCE
+    const { now = [], later = [] } = Object.groupBy(writes, ({ model, name, rank }, n) => {
+      const hasRoom = isSmall || (n < RECORDS_AT_ONCE && rank <= RECORDS_AT_ONCE)
+      return hasRoom || rank === 0 || this.#parents.has(keyOf(model, name)) ? 'now' : 'later'
+    })
+    const isNow = new Set(now.map(({ model, name }) => keyOf(model, name)))
+    const deletedParents = this.#removed.flatMap(({ model, records }) =>
+      records.filter((record) => isNow.has(keyOf(model, nameOf(model, record)))),
     )
-    const sweeps = sweepsOf(later)
+    const sweeps = sweepsOf(later, deletedParents).map((sweep) => ({ name: randomUUID(), sweep }))
     const apply = async (tx: Source): Promise<true> => {
-      const sweeper = tx.actor(AuthRecord, `sweep-${randomUUID()}`)
       await Promise.all(parents.map((lock) => actor(tx, lock).check(lock.expected))) // [auth-no-orphans]
       await Promise.all(now.map((write) => actor(tx, write).replace(write.expected, write.next)))
-      await Promise.all(this.#removed.map(({ model, records }) => this.#refuseOrphans(model, records)))
-      await Promise.all(sweeps.map((sweep) => sweeper.send.sweep(...sweep)))
+      await Promise.all(this.#removed.flatMap(({ children }) => children.map((each) => this.#restrict(each))))
+      await Promise.all(sweeps.map(({ name, sweep }) => tx.actor(AuthSweep, name).start(sweep)))
       return true
     }
-    const isOneCall = writes.length + parents.length + this.#removed.length <= 1
+    const isOneCall = now.length + parents.length + sweeps.length <= 1
     if (!(await (isOneCall ? apply(node) : node.transaction(apply)).catch(falseIfBeaten))) return false
-    // The sends finish a large deletion if this process dies. These calls finish it before the answer.
-    for (const chunk of chunksOf(later, RECORDS_AT_ONCE))
-      await Promise.all(chunk.map((write) => actor(node, write).discard(write.expected)))
+    for (const { name } of sweeps) while (await node.actor(AuthSweep, name).step(TAKE_OVER_MS));
     return true
   }
 
   /** Reads through the node, because the lock on the parent already keeps new children away [auth-no-orphans]. */
-  async #refuseOrphans(model: Model, records: readonly Stored[]): Promise<void> {
-    await Promise.all(
-      (await this.#children(model, records)).map(async ({ child, condition }) => {
-        for await (const name of namesWith(this.#node, child, condition))
-          if (!this.#writes.has(keyOf(child, name))) throw conflict() // [auth-no-orphans]
-      }),
-    )
+  async #restrict(children: Children): Promise<void> {
+    if (!isRestricting(children)) return
+    for await (const name of namesWith(this.#node, children.child, children.condition))
+      if (!this.#writes.has(keyOf(children.child, name))) throw conflict() // [auth-no-orphans]
   }
 }
 
-/** One send has many deletions, because a transaction can make only so many. Those with one `where` are of one model. */
-function sweepsOf(deletions: readonly Write[]): Parameters<AuthRecord['sweep']>[] {
-  return [...Map.groupBy(deletions, ({ expected }) => expected.where)].flatMap(([where = [], writes]) =>
-    chunksOf(writes, RECORDS_AT_ONCE).map(
-      (chunk): Parameters<AuthRecord['sweep']> => [
-        chunk[0]!.model.type.actorName,
-        chunk.map(({ name, expected }) => [name, expected.incarnation]),
-        where,
-      ],
-    ),
-  )
+function merged(earlier: Write, write: Write): Write {
+  const isDeletion = write.next === undefined
+  return {
+    ...earlier,
+    next: write.next,
+    rank: Math.min(earlier.rank, write.rank),
+    where: isDeletion ? [] : earlier.where,
+    patches: [...earlier.patches, ...write.patches],
+    isImplied: write.isImplied && (isDeletion || earlier.isImplied),
+  }
+}
+
+function sweepsOf(later: readonly Write[], deletedParents: readonly Stored[]): Sweep[] {
+  const listed = later.filter(({ isImplied }) => !isImplied)
+  const sweeps = chunksOf(listed, WRITES_PER_SWEEP).map((chunk): Sweep => {
+    const patches = [...new Set(chunk.flatMap((write) => write.patches))]
+    const writes = chunk.map((write) => ({
+      isUser: write.model.type === AuthUser,
+      name: write.name,
+      expected: { incarnation: write.expected.incarnation, where: write.where },
+      patches: write.next && write.patches.map((patch) => patches.indexOf(patch)),
+    }))
+    return { writes, patches, parents: [] }
+  })
+  const parents = deletedParents.map(({ incarnation }) => incarnation)
+  return parents.length > 0 ? [...sweeps, { writes: [], patches: [], parents }] : sweeps
 }

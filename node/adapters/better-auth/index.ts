@@ -8,5 +8,5 @@
 /** @internal Left out of the declarations. */
 import '#node-version'
 
-export { AuthUser, type AuthUserFields, authActors } from './actors.ts'
-export { meshAdapter } from './adapter.ts'
+export { AuthUser, type AuthUserFields } from './actors.ts'
+export { authActors, meshAdapter } from './adapter.ts'

@@ -16,6 +16,8 @@ export interface Model {
   /** For records that are older than a field. */
   readonly defaults: Fields
   readonly expires: boolean
+  /** Whether a child may name a record that is gone, as a lasting token names the session in which it was issued. */
+  readonly mayBeOutlived: boolean
   readonly parents: Reference[]
   readonly children: Reference[]
   /** The names of all models that this process knows. */
@@ -40,6 +42,12 @@ export function actorName(model: Model, id: unknown): string {
   return model.name === 'user' && /^[!-~]{1,128}$/.test(text) ? text : `${model.name}:${digest(text)}`
 }
 
+/**
+ * The models of Better Auth's own plugins whose records are of no use after their `expiresAt`. That field alone does not say so:
+ * an expired signing key still verifies tokens, and an expired invitation is still listed.
+ */
+const EXPIRING = ['deviceCode', 'oauthAccessToken', 'oauthRefreshToken', 'oauthClientAssertion']
+
 export function modelsOf(schema: BetterAuthDBSchema, options: BetterAuthOptions): ReadonlyMap<string, Model> {
   const tables = Object.entries(schema).map(([name, table]) => ({
     table,
@@ -61,8 +69,7 @@ export function modelsOf(schema: BetterAuthDBSchema, options: BetterAuthOptions)
         onDelete: references.onDelete ?? 'cascade',
       }
       parent.children.push(reference)
-      // A record that expires does not tell its children, so they may go on naming it.
-      if (!parent.expires) child.parents.push(reference)
+      if (!parent.mayBeOutlived) child.parents.push(reference)
     }
   }
   return models
@@ -81,6 +88,9 @@ function modelOf(
   const fields = Object.entries(table.fields).filter(([field]) => field !== 'id')
   const indexes = table.indexes ?? []
   const isAccount = name === 'account'
+  const mayBeOutlived =
+    (name === 'session' && !options.session?.preserveSessionInDatabase) ||
+    (name === 'verification' && !options.verification?.disableCleanup)
   return {
     name,
     type: name === 'user' ? AuthUser : AuthRecord,
@@ -103,9 +113,8 @@ function modelOf(
         .filter(([, { defaultValue }]) => defaultValue !== undefined && typeof defaultValue !== 'function')
         .map(([field, { defaultValue }]) => [field, defaultValue]),
     ),
-    expires:
-      (name === 'session' && !options.session?.preserveSessionInDatabase) ||
-      (name === 'verification' && !options.verification?.disableCleanup),
+    expires: mayBeOutlived || EXPIRING.includes(name),
+    mayBeOutlived,
     parents: [],
     children: [],
     known,

@@ -9,8 +9,10 @@ import { AuthRecord, keyOf, type Stored } from './actors.ts'
 import { type Condition, compare, matches, type Sorting, type Where } from './conditions.ts'
 import { actorName, type Model, type Reference, unknownModel } from './models.ts'
 
-/** The most names, prefixes or rows that one request takes. */
+/** The most names or rows that one request takes. */
 const PER_REQUEST = 1000
+/** A page compares each row with each prefix, and holds the event loop meanwhile. */
+const PREFIXES_PER_REQUEST = 100
 /** As long as a call. By default, a query waits only five seconds for an index that is new. */
 const PATIENT = { timeoutMs: 30_000 }
 
@@ -33,7 +35,7 @@ function rangesOf(model: Model, equality: Condition): IndexRange[] {
     keyOf(value)?.slice(0, equality.mode === 'insensitive' ? 1 : 2),
   )
   const prefixes = keys.flatMap((key) => (key ? [[model.name, equality.field, ...key]] : []))
-  return chunksOf(prefixes, PER_REQUEST).map((prefixes) => ({ prefixes }))
+  return chunksOf(prefixes, PREFIXES_PER_REQUEST).map((prefixes) => ({ prefixes }))
 }
 
 const everything = (model: Model): IndexRange[] => [{ prefix: [model.name, 'id'] }]
@@ -114,9 +116,11 @@ async function* matching(records: AsyncIterable<Stored | undefined>, where: Wher
   }
 }
 
-export function sorted(model: Model, records: Stored[], by: Sorting | undefined): Stored[] {
+export type Row = Pick<Stored, 'fields'>
+
+export function sorted<Each extends Row>(model: Model, records: Each[], by: Sorting | undefined): Each[] {
   if (by === undefined) return records
-  const valueIn = ({ fields }: Stored) => (fields[by.field] === undefined ? model.defaults : fields)[by.field]
+  const valueIn = ({ fields }: Row) => (fields[by.field] === undefined ? model.defaults : fields)[by.field]
   return records.sort((a, b) => (by.direction === 'desc' ? -1 : 1) * compare(valueIn(a), valueIn(b)))
 }
 
@@ -146,15 +150,10 @@ export async function find(
   return sorted(model, found, by).slice(0, limit)
 }
 
-export async function idsOf(
-  node: MeshNode,
-  model: Model,
-  where: Where,
-  limit = Infinity,
-): Promise<unknown[]> {
+export async function idsOf(node: MeshNode, model: Model, where: Where): Promise<unknown[]> {
   const ids: unknown[] = []
-  for await (const { fields } of matching(candidates(node, model, where, limit), where))
-    if (ids.push(fields['id']) >= limit) break
+  for await (const { fields } of matching(candidates(node, model, where, Infinity), where))
+    ids.push(fields['id'])
   return ids
 }
 
@@ -174,7 +173,7 @@ export async function count(node: MeshNode, model: Model, where: Where): Promise
  * out, for example, an older server must delete a user's memberships, too. The index keeps these counts, so no record is read.
  */
 export async function unknownChildren(node: MeshNode, parent: Model): Promise<Reference[]> {
-  if (parent.expires) return []
+  if (parent.mayBeOutlived) return []
   const index = node.index(AuthRecord, 'references').with(PATIENT)
   const { rows } = await index.counts({ prefix: [parent.name], limit: PER_REQUEST })
   return rows.flatMap(({ prefix }) => {

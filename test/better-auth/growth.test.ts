@@ -1,0 +1,215 @@
+// More records than one transaction of the mesh can call, and requests that make up their keys.
+
+import { type BetterAuthOptions, betterAuth } from 'better-auth'
+import { deviceAuthorization } from 'better-auth/plugins'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { AuthCounters } from '../../node/adapters/better-auth/counters.ts'
+import { authActors } from '../../node/adapters/better-auth/index.ts'
+import type { MeshNode } from '../../node/index.ts'
+import { createTestMesh } from '../../testnet/in-process/index.ts'
+import { byId, census, inDays, optionsOn, signUp, times } from './app.ts'
+
+vi.setConfig({ testTimeout: 180_000 })
+
+const MANY = 260
+
+const reference = (model: string, onDelete: 'cascade' | 'set null' | 'restrict' = 'cascade') =>
+  ({ type: 'string', required: false, references: { model, field: 'id', onDelete } }) as const
+
+/** Tokens as an OAuth provider has them. */
+const tokens = {
+  id: 'tokens',
+  schema: {
+    token: {
+      fields: {
+        userId: reference('user'),
+        sessionId: reference('session', 'set null'),
+        issuerId: reference('user', 'set null'),
+        uses: { type: 'number', defaultValue: 0 },
+      },
+    },
+    grant: { fields: { tokenId: reference('token') } },
+    hold: { fields: { tokenId: reference('token', 'restrict') } },
+  },
+} satisfies NonNullable<BetterAuthOptions['plugins']>[number]
+
+const serverOn = (node: MeshNode) => betterAuth({ ...optionsOn(node), plugins: [tokens] })
+
+/** The node, with other methods in place of some. */
+const altered = (node: MeshNode, methods: object): MeshNode =>
+  ({
+    actor: node.actor.bind(node),
+    index: node.index.bind(node),
+    states: node.states.bind(node),
+    transaction: node.transaction.bind(node),
+    ...methods,
+  }) as MeshNode
+
+const actorsOf = async (node: MeshNode, type: string) => (await node.actors({ type })).actors.length
+
+async function start(peers = 1) {
+  const mesh = await createTestMesh({ peers, actors: authActors })
+  onTestFinished(() => mesh.close())
+  const auth = serverOn(mesh.node)
+  const { adapter, internalAdapter } = await auth.$context
+  async function add(length: number, model: string, data: (n: number) => Record<string, unknown>) {
+    const ids: string[] = []
+    while (ids.length < length) {
+      const batch = await adapter.transaction((inside) =>
+        times(Math.min(50, length - ids.length), (n) => inside.create({ model, data: data(ids.length + n) })),
+      )
+      ids.push(...batch.map(({ id }) => id))
+    }
+    return ids
+  }
+  const ada = await signUp(auth, 'ada')
+  const sessionId = (await auth.api.getSession({ headers: ada.headers }))!.session.id
+  return { mesh, auth, adapter, internalAdapter, add, ada, sessionId }
+}
+
+test('a sign-out ends a session with many tokens, and leaves them without it', async () => {
+  const { auth, adapter, add, ada, sessionId } = await start()
+  await add(MANY, 'token', () => ({ userId: ada.id, sessionId }))
+  await auth.api.signOut(ada)
+  expect(await auth.api.getSession(ada)).toBeNull()
+  const where = [{ field: 'sessionId', value: null }]
+  expect(await adapter.findMany({ model: 'token', where })).toHaveLength(MANY)
+})
+
+test('all other sessions are revoked, also beyond the first hundred', async () => {
+  const { mesh, auth, add, ada } = await start()
+  await add(110, 'session', (n) => ({ userId: ada.id, token: `${n}`, expiresAt: inDays(1) }))
+  await auth.api.revokeOtherSessions(ada)
+  expect(await census(mesh.node)).toEqual({ user: 1, account: 1, session: 1 })
+})
+
+test.each(['index', 'transaction'])(
+  '[auth-no-false-sign-out] a sign-out does not answer with success if node.%s fails',
+  async (method) => {
+    const { mesh, auth, add, ada, sessionId } = await start()
+    await add(1, 'token', () => ({ sessionId }))
+    const fail = () => {
+      throw new Error('out of reach')
+    }
+    const { api } = serverOn(altered(mesh.node, { [method]: fail }))
+    expect((await api.signOut({ headers: ada.headers, asResponse: true })).status).toBe(503)
+    expect((await auth.api.signOut({ headers: ada.headers, asResponse: true })).status).toBe(200)
+  },
+)
+
+test.each(['lives', 'dies with its peer'])(
+  'a user with many descendants is deleted if the caller %s after the commit',
+  async (fate) => {
+    const { mesh, auth, adapter, add, ada, sessionId } = await start(fate === 'lives' ? 1 : 3)
+    const bob = await signUp(auth, 'bob')
+    await add(70, 'session', (n) => ({ userId: ada.id, token: `${n}`, expiresAt: inDays(1) }))
+    const ids = await add(130, 'token', () => ({ userId: ada.id, sessionId }))
+    await add(70, 'grant', (n) => ({ tokenId: ids[n] }))
+    await add(2, 'token', () => ({ userId: bob.id, issuerId: ada.id, sessionId }))
+    if (fate === 'lives') await auth.api.deleteUser({ headers: ada.headers, body: {} })
+    else {
+      const node = mesh.peer(2)
+      const transaction: MeshNode['transaction'] = (work) =>
+        node.transaction(work).then(() => Promise.reject(new Error('died')))
+      const { internalAdapter } = await serverOn(altered(node, { transaction })).$context
+      await expect(internalAdapter.deleteUser(ada.id)).rejects.toThrow('died')
+      await mesh.crash(2)
+      expect(await auth.api.getSession(ada)).toBeNull()
+      await mesh.advance('1 minute')
+    }
+    expect(await census(mesh.node)).toEqual({ user: 1, account: 1, session: 1, token: 2 })
+    const spared = { userId: bob.id, issuerId: null, sessionId: null }
+    expect(await adapter.findMany({ model: 'token' })).toMatchObject([spared, spared])
+    expect([await actorsOf(mesh.node, 'AuthSweep'), await mesh.node.deadLetters()]).toEqual([0, []])
+  },
+)
+
+test('a transaction changes and deletes many records, or none if it throws', async () => {
+  const { mesh, adapter, add } = await start()
+  const ids = await add(MANY, 'token', () => ({}))
+  const where = [{ field: 'id', operator: 'in' as const, value: ids }]
+  const change = (then: () => void) =>
+    adapter.transaction(async (inside) => {
+      await inside.updateMany({ model: 'token', where, update: { uses: 5 } })
+      for (const id of ids)
+        await inside.incrementOne({ model: 'token', where: byId(id), increment: { uses: 1 } })
+      then()
+    })
+  const withUses = (value: number) => adapter.count({ model: 'token', where: [{ field: 'uses', value }] })
+  await expect(change(() => expect.fail('thrown'))).rejects.toThrow('thrown')
+  expect(await withUses(0)).toBe(MANY)
+  await change(() => {})
+  expect(await withUses(6)).toBe(MANY)
+  expect(await adapter.transaction((inside) => inside.deleteMany({ model: 'token', where }))).toBe(MANY)
+  expect(await census(mesh.node)).toEqual({ user: 1, account: 1, session: 1 })
+})
+
+test('[auth-no-orphans] children that keep coming do not hold up a deletion, unless they restrict it', async () => {
+  const { mesh, adapter, add, ada } = await start()
+  const [tokenId] = await add(1, 'token', () => ({ userId: ada.id }))
+  const deleteBeside = (model: string) =>
+    adapter.transaction(async (inside) => {
+      await inside.delete({ model: 'user', where: byId(ada.id) })
+      await adapter.create({ model, data: { tokenId } })
+    })
+  await expect(deleteBeside('hold')).rejects.toThrow('still refers to this token')
+  await adapter.deleteMany({ model: 'hold', where: [] })
+  await deleteBeside('grant')
+  expect(await census(mesh.node)).toEqual({})
+})
+
+test('a sweep spares the children of a new record with the same ID', async () => {
+  const { mesh, adapter, add, ada } = await start()
+  await add(70, 'token', () => ({ userId: ada.id }))
+  await adapter.transaction(async (inside) => {
+    await inside.delete({ model: 'user', where: byId(ada.id) })
+    await inside.create({
+      model: 'user',
+      data: { id: ada.id, name: 'Eve', email: 'e@x.y' },
+      forceAllowId: true,
+    })
+    await inside.create({ model: 'token', data: { userId: ada.id } })
+  })
+  expect(await census(mesh.node)).toEqual({ user: 1, token: 1 })
+})
+
+test('the servers share a rate limit, and made-up paths and addresses make no actors of their own', async () => {
+  const { mesh } = await start(3)
+  const rateLimit = { enabled: true, storage: 'database', window: 3600, max: 4 } as const
+  const servers = [0, 1, 2].map((n) => betterAuth({ ...optionsOn(mesh.peer(n)), rateLimit }))
+  const ask = async (n: number, path: string, address = '192.0.2.1') => {
+    const headers = { 'x-forwarded-for': address }
+    return (await servers[n % 3]!.handler(new Request(`http://localhost:3000/api/auth/${path}`, { headers })))
+      .status
+  }
+  expect((await times(9, (n) => ask(n, 'ok'))).sort()).toEqual([...Array(4).fill(200), ...Array(5).fill(429)])
+  await times(150, (n) => ask(n, `${'x'.repeat(5000)}${n}`, `198.51.100.${n}`))
+  expect(await ask(0, 'ok')).toBe(429)
+  const { adapter } = await servers[0]!.$context
+  expect(await adapter.count({ model: 'rateLimit' })).toBe(151)
+  expect(await actorsOf(mesh.node, 'AuthCounters')).toBeLessThanOrEqual(64)
+  expect(await census(mesh.node)).toEqual({ user: 1, account: 1, session: 1 })
+
+  await mesh.advance('2 hours')
+  expect(await ask(0, 'ok')).toBe(200)
+  expect(await adapter.count({ model: 'rateLimit' })).toBe(1)
+  await mesh.advance('26 hours')
+  expect(await actorsOf(mesh.node, 'AuthCounters')).toBe(0)
+})
+
+test('a full actor of counters forgets the least recently used', async () => {
+  const { mesh } = await start()
+  const counters = mesh.node.actor(AuthCounters, 'A')
+  await times(520, (n) => counters.create({ key: `${n}`, lastRequest: n === 0 ? 999 : n }, 60_000))
+  const keys = (await counters.find([])).map(({ key }) => key)
+  expect([keys.length, keys.includes('0'), keys.includes('1')]).toEqual([512, true, false])
+})
+
+test('a device code that nobody asks for again goes by itself', async () => {
+  const { mesh } = await start()
+  const { api } = betterAuth({ ...optionsOn(mesh.node), plugins: [deviceAuthorization()] })
+  await api.deviceCode({ body: { client_id: 'tv' } })
+  expect(await census(mesh.node)).toMatchObject({ deviceCode: 1 })
+  await mesh.advance('2 hours')
+  expect(await census(mesh.node)).toEqual({ user: 1, account: 1, session: 1 })
+})
