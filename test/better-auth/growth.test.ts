@@ -3,9 +3,10 @@
 import { type BetterAuthOptions, betterAuth } from 'better-auth'
 import { deviceAuthorization } from 'better-auth/plugins'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { AuthRecord } from '../../node/adapters/better-auth/actors.ts'
 import { AuthCounters } from '../../node/adapters/better-auth/counters.ts'
 import { authActors } from '../../node/adapters/better-auth/index.ts'
-import type { MeshNode } from '../../node/index.ts'
+import { type MeshNode, TooLargeError } from '../../node/index.ts'
 import { createTestMesh } from '../../testnet/in-process/index.ts'
 import { byId, census, inDays, optionsOn, signUp, times } from './app.ts'
 
@@ -173,6 +174,37 @@ test('a sweep spares the children of a new record with the same ID', async () =>
   expect(await census(mesh.node)).toEqual({ user: 1, token: 1 })
 })
 
+test('a large cascade also deletes the records of release 0.4, which lack the incarnation of their parent', async () => {
+  const { mesh, adapter, add, ada } = await start()
+  await add(70, 'token', () => ({ userId: ada.id }))
+  const { rows } = await mesh.node.index(AuthRecord, 'fields').page({ prefix: ['token', 'id'], states: true })
+  for (const { name, state } of rows) {
+    const references = state.references.map(({ incarnation, ...rest }) => rest)
+    await mesh.node
+      .actor(AuthRecord, name)
+      .replace({ incarnation: state.incarnation }, { ...state, references })
+  }
+  await adapter.delete({ model: 'user', where: byId(ada.id) })
+  expect(await census(mesh.node)).toEqual({})
+})
+
+test('records that are too large for one read are read in several', async () => {
+  const { mesh, add } = await start()
+  const ids = await add(5, 'token', () => ({}))
+  const upToTwo = <Result>(size: number, read: () => Result) =>
+    size > 2 ? Promise.reject(new TooLargeError('Read fewer at a time')) : read()
+  const index = mesh.node.index(AuthRecord, 'fields')
+  const node = altered(mesh.node, {
+    states: (type: string, names: string[]) => upToTwo(names.length, () => mesh.node.states(type, names)),
+    index: () => ({
+      with: () => ({ page: (query: { limit: number }) => upToTwo(query.limit, () => index.page(query)) }),
+    }),
+  })
+  const { adapter } = await serverOn(node).$context
+  for (const where of [[], [{ field: 'id', operator: 'in' as const, value: ids }]])
+    expect(await adapter.findMany({ model: 'token', where })).toHaveLength(5)
+})
+
 test('the servers share a rate limit, and made-up paths and addresses make no actors of their own', async () => {
   const { mesh } = await start(3)
   const rateLimit = { enabled: true, storage: 'database', window: 3600, max: 4 } as const
@@ -190,7 +222,8 @@ test('the servers share a rate limit, and made-up paths and addresses make no ac
   expect(await actorsOf(mesh.node, 'AuthCounters')).toBeLessThanOrEqual(64)
   expect(await census(mesh.node)).toEqual({ user: 1, account: 1, session: 1 })
 
-  await mesh.advance('2 hours')
+  const ended = [{ field: 'lastRequest', operator: 'lt' as const, value: Date.now() + 1 }]
+  expect(await adapter.deleteMany({ model: 'rateLimit', where: ended })).toBe(151)
   expect(await ask(0, 'ok')).toBe(200)
   expect(await adapter.count({ model: 'rateLimit' })).toBe(1)
   await mesh.advance('26 hours')

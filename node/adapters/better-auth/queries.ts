@@ -4,7 +4,14 @@
 // memberships of the user. Two counts tell that, and three states are read. Only a query without any equality or bound,
 // such as an admin's search for a part of a name, reads all records of its model.
 
-import type { IndexQuery, IndexRange, IndexRef, KeyPart, MeshNode } from '../../index.ts'
+import {
+  type IndexQuery,
+  type IndexRange,
+  type IndexRef,
+  type KeyPart,
+  MeshError,
+  type MeshNode,
+} from '../../index.ts'
 import { AuthRecord, keyOf, type Stored } from './actors.ts'
 import { type Condition, compare, matches, type Sorting, type Where } from './conditions.ts'
 import { actorName, type Model, type Reference, unknownModel } from './models.ts'
@@ -82,11 +89,23 @@ async function plan(node: MeshNode, model: Model, where: Where): Promise<readonl
   return bare.some((each, n) => each !== where[n]) ? plan(node, model, bare) : undefined
 }
 
+/** One read can have 64 MiB of states, so large records are read in smaller numbers. */
+async function readUpTo<Result>(limit: number, read: (limit: number) => Promise<Result>): Promise<Result> {
+  try {
+    return await read(limit)
+  } catch (error) {
+    if (limit <= 1 || !(error instanceof MeshError && error.code === 'TOO_LARGE')) throw error
+    return readUpTo(Math.ceil(limit / 4), read)
+  }
+}
+
 async function* statesIn(node: MeshNode, model: Model, range: IndexQuery, wanted: number) {
   let after: string | undefined
   do {
     const limit = after === undefined ? Math.min(Math.ceil(wanted), PER_REQUEST) : PER_REQUEST
-    const page = await indexOf(node, model).page({ ...range, limit, after, states: true })
+    const page = await readUpTo(limit, (limit) =>
+      indexOf(node, model).page({ ...range, limit, after, states: true }),
+    )
     yield* page.rows.map(({ state }) => state)
     after = page.next
   } while (after !== undefined)
@@ -99,7 +118,11 @@ async function* candidates(node: MeshNode, model: Model, where: Where, wanted: n
   )
   if (ids !== undefined) {
     const names = valuesOf(ids).map((id) => actorName(model, id))
-    for (const chunk of chunksOf(names, PER_REQUEST)) yield* await node.states(model.type, chunk)
+    while (names.length > 0) {
+      const states = await readUpTo(PER_REQUEST, (limit) => node.states(model.type, names.slice(0, limit)))
+      names.splice(0, states.length)
+      yield* states
+    }
     return
   }
   for (const range of (await plan(node, model, where)) ?? everything(model))
