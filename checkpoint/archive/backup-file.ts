@@ -11,7 +11,14 @@ import { FORMAT, OtherFormat } from '../format.ts'
 import { decode, encode } from '../records/codec.ts'
 import { count, list, text, tryRead, tuple } from '../shapes.ts'
 import { openFile, renameWhenFree, syncDirectory } from '../store/files.ts'
-import type { ByteRange, ObjectStore, StoredObject } from './object-store.ts'
+import { Allowance } from './allowance.ts'
+import {
+  type ByteRange,
+  MOST_READ_BYTES,
+  type ObjectStore,
+  type StoredObject,
+  WHOLE,
+} from './object-store.ts'
 import { HASH_BYTES, hashOf } from './parts.ts'
 
 /** A backup file of any format begins with it. */
@@ -87,9 +94,9 @@ export class BackupFile implements ObjectStore {
     const damaged = new NoBackup('it is damaged, or its end is missing')
     const end = await this.#read(size - END_BYTES, END_BYTES)
     const from = size - END_BYTES - end.readUInt32BE(0)
-    if (from < MAGIC.length) throw damaged
+    if (from < MAGIC.length || end.readUInt32BE(0) > MOST_READ_BYTES) throw damaged
     const lines = await this.#read(from, end.readUInt32BE(0))
-    if (!end.subarray(4).equals(hashOf(lines))) throw damaged
+    if (!end.subarray(4).equals(hashOf(lines)) || !new Allowance().spend(lines)) throw damaged
     for (const [name, length] of tryRead(() => table(decode(lines)), lines) ?? []) this.#add(name, length)
     if (this.#size !== from) throw damaged
   }
@@ -101,7 +108,7 @@ export class BackupFile implements ObjectStore {
     return true
   }
 
-  async get(name: string, [offset, length]: ByteRange = [0, this.#size]): Promise<Uint8Array | undefined> {
+  async get(name: string, [offset, length] = WHOLE): Promise<Uint8Array | undefined> {
     const place = this.#places.get(name)
     return place && this.#read(place[0] + offset, Math.max(0, Math.min(length, place[1] - offset)))
   }

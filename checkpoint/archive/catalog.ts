@@ -12,7 +12,9 @@
 import type { ClockStep } from '../../mesh/registry/types.ts'
 import type { LogKey } from '../mesh-types.ts'
 import { bytes, count, flag, list, object, oneOf, optional, text, tuple } from '../shapes.ts'
+import { Allowance } from './allowance.ts'
 import { inParallel } from './in-parallel.ts'
+import { highestNumbers } from './object-store.ts'
 import { BadObject, type PartStore } from './parts.ts'
 import { LOG_ENTRY, type LogEntry, storedStamp } from './stored-log.ts'
 
@@ -80,15 +82,15 @@ interface Manifest extends Summary {
 }
 
 const manifest = object<Manifest>({
-  meshId: text(),
+  meshId: text(64),
   spans: list(
     object<Span>({
-      from: count,
+      from: storedStamp,
       to: optional(object<Cut>({ stamp: storedStamp, ordinal: count, blocks: count })),
       gap: optional(text()),
     }),
   ),
-  clockSteps: list(tuple(count, count)),
+  clockSteps: list(tuple(storedStamp, storedStamp)),
   position: object<Position>({ mark: text(), depth: count, generation: count, blocks: count }),
   retentionMs: optional(count),
   lacks: optional(list(text())),
@@ -101,7 +103,7 @@ const manifest = object<Manifest>({
       ordinal: count,
       begunAt: optional(count),
       retiredAt: optional(count),
-      wholeUpTo: optional(count),
+      wholeUpTo: optional(storedStamp),
       mayEndSooner: optional(flag),
       kept: count,
     }),
@@ -112,10 +114,8 @@ const manifest = object<Manifest>({
 const nameOf = (n: number): string => `manifests/${String(n).padStart(10, '0')}`
 
 /** The numbers of the manifests that exist, ascending. */
-export async function manifestsIn({ objects, path }: PartStore): Promise<readonly number[]> {
-  const found = await objects.list(`${path}manifests/`)
-  return found.flatMap(({ name }) => /\/(\d{10})$/.exec(name)?.slice(1).map(Number) ?? [])
-}
+export const manifestsIn = ({ objects, path }: PartStore): Promise<readonly number[]> =>
+  highestNumbers(objects, `${path}manifests/`, /^\d{10}$/)
 
 /** That of the newest manifest that can be read by itself. If none can, the problem of one: a wrong key before any other. */
 export async function newestSummaryIn(store: PartStore): Promise<Summary | BadObject | undefined> {
@@ -153,23 +153,26 @@ export class Catalog {
     const numbers = await manifestsIn(store)
     catalog.newest = numbers.at(-1) ?? 0
     let below = Number.POSITIVE_INFINITY
+    // The last manifest of a chain is read twice, and may be its base.
+    const [forEnds, forChains] = [new Allowance(), new Allowance()]
     for (const n of numbers.toReversed()) {
-      if (n >= below || catalog.summary !== undefined) continue
-      const last = await catalog.#fetch(n)
+      if (n >= below || catalog.summary !== undefined || catalog.problems.length > 2 * BASE_EVERY) continue
+      const last = await catalog.#fetch(n, forEnds)
       if (last instanceof BadObject) catalog.problems.push(last)
       else {
         below = Math.min(n, last.value.base)
-        await catalog.#readFrom(below, n)
+        await catalog.#readFrom(below, n, forChains)
       }
     }
     if (catalog.problems.length > 0) catalog.#base = undefined
     return catalog
   }
 
-  async #readFrom(base: number, last: number): Promise<void> {
+  async #readFrom(base: number, last: number, allowance: Allowance): Promise<void> {
     // Without a key, a forger chooses the numbers.
-    const numbers = Array.from({ length: Math.min(last - base, BASE_EVERY) + 1 }, (_, n) => base + n)
-    const all = await inParallel(numbers, READS_AT_ONCE, (n) => this.#fetch(n))
+    if (last - base >= BASE_EVERY) return void this.problems.push(this.store.bad(nameOf(last), 'is forged'))
+    const numbers = Array.from({ length: last - base + 1 }, (_, n) => base + n)
+    const all = await inParallel(numbers, READS_AT_ONCE, (n) => this.#fetch(n, allowance))
     for (const [at, read] of all.entries()) {
       if (read instanceof BadObject) return void this.problems.push(read)
       const next = all[at + 1]
@@ -183,15 +186,16 @@ export class Catalog {
     }
   }
 
-  #fetch(n: number) {
-    return this.store.getValue(nameOf(n), manifest).catch((error: unknown) => {
+  #fetch(n: number, allowance?: Allowance) {
+    return this.store.getValue(nameOf(n), manifest, allowance).catch((error: unknown) => {
       if (error instanceof BadObject) return error
       throw error
     })
   }
 
   #apply({ base, previous: _, logs, removed, ...summary }: Manifest, hash: Uint8Array): void {
-    for (const { kept, ...log } of logs) {
+    // Each key once, or a forger could have the frames of one log copied a million times.
+    for (const { kept, ...log } of new Map(logs.map((each) => [each.key, each])).values()) {
       const before = this.logs.get(log.key)?.frames.slice(0, kept) ?? []
       this.logs.set(log.key, { ...log, frames: before.concat(log.frames) })
     }
@@ -262,7 +266,9 @@ export class Catalog {
     const numbers = await manifestsIn(this.store)
     const holes = numbers.flatMap((n, at) => (at > 0 && numbers[at - 1] !== n - 1 ? n - 1 : []))
     const wanted = [...numbers, ...holes, ...(known > (numbers.at(-1) ?? 0) ? [known] : [])]
-    const read = await inParallel(wanted, READS_AT_ONCE, (n) => this.#fetch(n))
+    const read = await inParallel(wanted, READS_AT_ONCE, (n) =>
+      this.#fetch(n).then((each) => each instanceof BadObject && each),
+    )
     // The archiver may have removed the oldest ones meanwhile.
     const [oldest = 0] = await manifestsIn(this.store)
     const problems = read.filter(

@@ -9,11 +9,13 @@
 /** The most that is fetched in one piece: four times the largest block, and the catalog of two million frames. */
 export const MOST_READ_BYTES = 64 * 1024 * 1024
 /** The most objects of a listing that is kept in memory. */
-const MOST_LISTED = 100_000
+export const MOST_LISTED = 100_000
 /** The most objects of a listing that is read page by page: a month of uploads from eight busy hosts. */
 const MOST_PAGED = 10_000_000
 /** A shorter page counts as this many objects, so that a listing of empty pages ends too. */
 const LEAST_PER_PAGE = 100
+/** Sixteen chains of manifests. There are more than two only if removals fail, or if others put objects there. */
+const MOST_NUMBERS = 4096
 /** That of S3. */
 const MOST_NAME_LENGTH = 1024
 
@@ -89,6 +91,20 @@ export async function* pagesIn(objects: ObjectStore, prefix: string, most = MOST
       )
     yield page
   }
+}
+
+/** The numbers of the objects below that path, ascending: the highest few thousand. `digits` has to match the rest of a name. */
+export async function highestNumbers(
+  objects: ObjectStore,
+  prefix: string,
+  digits: RegExp,
+): Promise<number[]> {
+  let numbers: number[] = []
+  for await (const page of pagesIn(objects, prefix)) {
+    const found = page.map(({ name }) => name.slice(prefix.length)).filter((rest) => digits.test(rest))
+    numbers = [...new Set([...numbers, ...found.map(Number)])].sort((a, b) => a - b).slice(-MOST_NUMBERS)
+  }
+  return numbers
 }
 
 /** The `list` of a store that has `pages`. */

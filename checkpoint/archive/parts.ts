@@ -8,6 +8,9 @@
 // - [key-covers-every-part] With a key, an object has nothing but encrypted parts, format bytes, a hash and the key's ID.
 //   An object to which nothing points is bound to its name. Names have only numbers, hashes and the keys of logs.
 // - [key-refuses-plain] A reader with a key takes only parts that this key has encrypted: anybody can write plain ones.
+// - [bound-before-unpacking] Without a key, a forger chooses all sizes and counts. So each step is bounded before it is taken:
+//   the download, the decompression, and the decoding (allowance.ts). With a key, a forged part is never decompressed.
+// - [remove-only-own] Whatever has a name that we never give stays, also inside the folder of a log.
 
 import { createHash } from 'node:crypto'
 // Not by their names: a Node.js without zstd would fail here, before it is told that it is too old.
@@ -15,12 +18,26 @@ import zlib from 'node:zlib'
 import { FORMAT, FORMAT_OF_0_4, OtherFormat } from '../format.ts'
 import { freeOutput } from '../free-buffer.ts'
 import { decode, encode } from '../records/codec.ts'
-import { bytes, count, type Reader, text, tryRead, tuple } from '../shapes.ts'
+import { bytes, count, type Reader, tuple, where } from '../shapes.ts'
+import { codeOf } from '../store/errors.ts'
+import { MAX_BLOCK_BYTES } from '../store/port.ts'
+import { Allowance, TOO_LARGE } from './allowance.ts'
 import type { Cipher } from './cipher.ts'
-import type { ObjectStore } from './object-store.ts'
+import { isObjectName, MOST_LISTED, MOST_READ_BYTES, type ObjectStore, pagesIn } from './object-store.ts'
 
 export type Part = readonly [object: string, offset: number, length: number, hash: Uint8Array]
-export const part = tuple<Part>(text(), count, count, bytes)
+const upTo = (most: number) => where((value) => count(value) <= most, `${most} at most`)
+export const part = tuple<Part>(
+  where((name) => typeof name === 'string' && isOwnName(name), 'the name of an object'),
+  upTo(16 * MOST_READ_BYTES), // A server that ignores ranges sends all before the part, too.
+  upTo(MOST_READ_BYTES),
+  bytes,
+)
+
+/** Whether a log or a manifest can have that name, which is relative to the path of its store [remove-only-own]. */
+export const isOwnName = (name: string): boolean =>
+  isObjectName(name) &&
+  /^(manifests\/\d{10}|logs\/[^/]+\/(descriptor|(\d+|pages|inventory)-[0-9a-f]{16}))$/.test(name)
 
 const PLAIN = 1
 const ENCRYPTED = 2
@@ -30,8 +47,16 @@ export const HASH_BYTES = 16
 /** Parts with no more than this between them are fetched with one request. */
 const SKIPPED_BYTES = 16 * 1024
 const FASTEST = { [zlib.constants.ZSTD_c_compressionLevel]: 1 }
-/** Far above the largest block, and the catalog of a week of heavy writing. Without a key, a forger chooses the size. */
-const MOST_BYTES = 256 * 1024 * 1024
+/** What is fetched at once: enough requests to hide their latency if the parts are small, and little memory if not. */
+const WINDOW_PARTS = 32
+const WINDOW_BYTES = 8 * 1024 * 1024
+/** Nearly all manifests are smaller. Larger objects are fetched one at a time. */
+const SMALL_BYTES = 1024 * 1024
+/** The memory that a stored byte may become. Large values are catalogs and tables of frames, whose hashes keep them below 40. */
+const MOST_EXPANSION = 128
+/** What any value may take on top of that. A frame may also be one block of nothing but zeros. */
+const FREE_VALUE_BYTES = 2 * 1024 * 1024
+const FREE_FRAME_BYTES = MAX_BLOCK_BYTES + FREE_VALUE_BYTES
 
 /** An object of an archive cannot be used. */
 export class BadObject extends Error {
@@ -71,6 +96,7 @@ export class PartStore {
   readonly objects: ObjectStore
   readonly path: string
   readonly key: Cipher | undefined
+  #largeRead: Promise<unknown> = Promise.resolve()
 
   /** `path` is empty, or ends with `/`. */
   constructor(objects: ObjectStore, path: string, key: Cipher | undefined) {
@@ -100,18 +126,28 @@ export class PartStore {
     return stored
   }
 
-  /** The inverse of {@link wrap}. Throws BadObject. */
-  #unwrap<Value>(object: string, stored: Uint8Array, reader: Reader<Value>, label = ''): Value {
-    const packed = this.#decrypted(object, stored, label)
-    const value = tryRead(() => {
+  /** The inverse of `wrap`, after `#decrypted`. Throws BadObject [bound-before-unpacking]. */
+  #unpack<Value>(
+    object: string,
+    packed: Uint8Array,
+    reader: Reader<Value>,
+    freeBytes: number,
+    allowance: Allowance,
+  ): Value {
+    const most = Math.min(freeBytes + MOST_EXPANSION * packed.length, allowance.left)
+    let why = 'is damaged'
+    try {
       const chunkSize = Math.max(packed.length + 1024, Math.min(4 * packed.length, 256 * 1024))
-      const content = zlib.zstdDecompressSync(packed, { maxOutputLength: MOST_BYTES, chunkSize })
-      const decoded = decode(content)
+      const content = zlib.zstdDecompressSync(packed, { maxOutputLength: Math.max(1, most), chunkSize })
+      const fits = allowance.spend(content, most)
+      const decoded = fits && decode(content)
       freeOutput(content)
-      return reader(decoded)
-    }, packed)
-    if (value === undefined) throw this.bad(object, 'is damaged')
-    return value
+      if (fits) return reader(decoded)
+      why = TOO_LARGE
+    } catch (error) {
+      if (codeOf(error) === 'ERR_BUFFER_TOO_LARGE') why = TOO_LARGE
+    }
+    throw this.bad(object, why)
   }
 
   #decrypted(object: string, stored: Uint8Array, label: string): Uint8Array {
@@ -139,7 +175,8 @@ export class PartStore {
     const object = `${stem}-${hexOf(hashOf(Buffer.concat(hashes))).slice(0, 16)}`
     const [name, content] = [this.path + object, Buffer.concat(wrapped)]
     // It may be there from an attempt that seemed to fail. Or it is damaged, and this is its repair.
-    const isThere = async () => content.equals((await this.objects.get(name)) ?? new Uint8Array())
+    const isThere = async () =>
+      content.equals((await this.objects.get(name, [0, content.length + 1])) ?? new Uint8Array())
     if (!(await this.objects.put(name, content)) && !(await isThere())) {
       await this.objects.remove([name]).catch(() => {}) // The put tells.
       if (!(await this.objects.put(name, content)) && !(await isThere()))
@@ -162,12 +199,36 @@ export class PartStore {
     )
   }
 
-  /** The values in those parts, all fetched at once. Rejects with BadObject. */
-  async read<Value>(parts: readonly Part[], reader: Reader<Value>): Promise<readonly Value[]> {
-    return (await Promise.all(runsOf(parts).map((run) => this.#readRun(run, reader)))).flat(1) as Value[]
+  /** The value in that part. Rejects with BadObject. */
+  async read<Value>(one: Part, reader: Reader<Value>): Promise<Value> {
+    return (await this.values([one], reader).next()).value as Value
   }
 
-  async #readRun<Value>(run: readonly Part[], reader: Reader<Value>): Promise<Value[]> {
+  /** The values in those parts, each unpacked when it is wanted. The next ones are fetched meanwhile. Rejects with BadObject. */
+  async *values<Value>(parts: readonly Part[], reader: Reader<Value>): AsyncGenerator<Value> {
+    const fetch = (from: number) => {
+      const window = windowAt(parts, from)
+      const fetched = Promise.all(runsOf(window).map((run) => this.#fetchRun(run)))
+      fetched.catch(() => {}) // It is awaited later, or not needed any more.
+      return { end: from + window.length, fetched }
+    }
+    for (let at = 0, next = fetch(0); at < parts.length; ) {
+      const { end, fetched } = next
+      next = fetch(end)
+      for (const stored of (await fetched).flat()) {
+        const [object] = parts[at++]!
+        yield this.#unpack(
+          object,
+          this.#decrypted(object, stored, ''),
+          reader,
+          FREE_FRAME_BYTES,
+          new Allowance(),
+        )
+      }
+    }
+  }
+
+  async #fetchRun(run: readonly Part[]): Promise<Uint8Array[]> {
     const [object, from] = run[0]!
     const fetched = await this.objects.get(this.path + object, [from, endOf(run.at(-1)!) - from])
     if (fetched === undefined) throw this.bad(object, 'is missing')
@@ -175,7 +236,7 @@ export class PartStore {
       const stored = fetched.subarray(offset - from, offset - from + length)
       if (stored.length < length) throw this.bad(object, 'has lost its end')
       if (Buffer.compare(hashOf(stored), hash) !== 0) throw this.bad(object, 'is damaged or forged') // [parent-has-hash]
-      return this.#unwrap(object, stored, reader)
+      return stored
     })
   }
 
@@ -185,27 +246,51 @@ export class PartStore {
    */
   async putValue(object: string, value: unknown): Promise<Uint8Array | undefined> {
     const stored = Buffer.concat([Uint8Array.of(FORMAT), this.wrap(value, 0, this.path + object)])
+    if (HASH_BYTES + stored.length > MOST_READ_BYTES)
+      throw new RangeError(
+        `the object ${object} would be too large to be read again. Choose a shorter retention`,
+      )
     const hash = hashOf(stored)
     return (await this.objects.put(this.path + object, Buffer.concat([hash, stored]))) ? hash : undefined
   }
 
-  /** Reads an object of {@link putValue}. Rejects with BadObject. */
-  async getValue<Value>(object: string, reader: Reader<Value>) {
-    const fetched = await this.objects.get(this.path + object)
+  /** Reads an object of {@link putValue}. Values that are kept together share an `allowance`. Rejects with BadObject. */
+  async getValue<Value>(object: string, reader: Reader<Value>, allowance = new Allowance()) {
+    const fetched = await this.#fetchWhole(this.path + object)
     if (fetched === undefined) throw this.bad(object, 'is missing')
     const hash = hashOf(fetched.subarray(HASH_BYTES))
     if (Buffer.compare(hash, fetched.subarray(0, HASH_BYTES)) !== 0) throw this.bad(object, 'is damaged')
     const format = fetched[HASH_BYTES] ?? 0
     if (format !== FORMAT) throw new ObjectOfOtherFormat(this.path + object, format) // [other-format-stays-untouched]
-    const stored = fetched.subarray(HASH_BYTES + 1)
-    const value = this.#unwrap(object, stored, reader, this.path + object)
-    return { value, hash }
+    const packed = this.#decrypted(object, fetched.subarray(HASH_BYTES + 1), this.path + object)
+    return { value: this.#unpack(object, packed, reader, FREE_VALUE_BYTES, allowance), hash }
   }
 
-  /** Removes all objects below that path, which ends with `/`. */
+  async #fetchWhole(name: string): Promise<Uint8Array | undefined> {
+    const start = await this.objects.get(name, [0, SMALL_BYTES])
+    if (start === undefined || start.length < SMALL_BYTES) return start
+    const whole = this.#largeRead.then(() => this.objects.get(name))
+    this.#largeRead = whole.then(
+      () => {},
+      () => {},
+    )
+    return whole
+  }
+
+  /** The names of the logs' objects and the manifests below that path, which ends with `/`, some at a time. */
+  async *names(path: string): AsyncGenerator<readonly string[]> {
+    for await (const page of pagesIn(this.objects, this.path + path))
+      yield page.map(({ name }) => name.slice(this.path.length)).filter(isOwnName) // [remove-only-own]
+  }
+
+  /** Removes all of {@link names}. */
   async removeAll(path: string): Promise<void> {
-    const found = await this.objects.list(this.path + path)
-    if (found.length > 0) await this.objects.remove(found.map(({ name }) => name))
+    const found: string[] = []
+    for await (const names of this.names(path)) {
+      for (const name of names) found.push(this.path + name)
+      if (found.length >= MOST_LISTED) await this.objects.remove(found.splice(0))
+    }
+    if (found.length > 0) await this.objects.remove(found)
   }
 
   bad(object: string, why: string): BadObject {
@@ -214,6 +299,15 @@ export class PartStore {
 }
 
 const endOf = ([, offset, length]: Part): number => offset + length
+
+/** At least one part, unless none is left. */
+function windowAt(parts: readonly Part[], from: number): readonly Part[] {
+  let bytes = 0
+  return parts.slice(from, from + WINDOW_PARTS).filter(([, , length], n) => {
+    bytes += length
+    return n === 0 || bytes <= WINDOW_BYTES
+  })
+}
 
 function runsOf(parts: readonly Part[]): readonly (readonly Part[])[] {
   const runs: Part[][] = []

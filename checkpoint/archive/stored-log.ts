@@ -9,8 +9,10 @@
 // The format is the same in a bucket, in a backup file, and for the retained logs in a data directory.
 
 import type { ActorKey, LogKey } from '../mesh-types.ts'
-import { readHeader, stampOf, UnreadableBlock } from '../records/records.ts'
+import { headerIn, readHeader, stampOf, UnreadableBlock } from '../records/records.ts'
 import { anything, bytes, count, type Fields, list, object, optional, text, tuple, where } from '../shapes.ts'
+import { Allowance, TOO_LARGE } from './allowance.ts'
+import { MOST_LISTED } from './object-store.ts'
 import { type Part, type PartStore, part } from './parts.ts'
 
 /** Large enough to compress well, and small enough to be fetched for one record. */
@@ -18,8 +20,8 @@ const FRAME_BYTES = 128 * 1024
 /** Bounds the memory of an upload, and what has to be repeated if it fails. */
 export const CHUNK_BYTES = 4 * 1024 * 1024
 const PAGE_BYTES = 32 * 1024
-/** What a scan fetches at once: enough requests to hide their latency, if the chunks are small. */
-const SCAN_FRAMES = 32
+/** With blocks of a few bytes, a step of a scan ends before it has {@link CHUNK_BYTES}. */
+const SCAN_BLOCKS = 32 * 1024
 
 /** `end`: the length of the log with this frame. `stamp`: that of its last block, or 0 if the log is no journal. */
 export type Frame = readonly [part: Part, end: number, stamp: number]
@@ -29,6 +31,12 @@ const frame = tuple<Frame>(part, count, count)
 export const storedStamp = where<number>(
   (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) < 2 ** 47,
   'a stamp',
+)
+
+/** It becomes a part of paths. */
+const storedKey = where<LogKey>(
+  (key) => typeof key === 'string' && /^[a-z0-9-]{1,64}$/.test(key),
+  'the key of a log',
 )
 
 /** All that is needed to read a stored log. */
@@ -47,7 +55,7 @@ export interface LogEntry {
   readonly inventory?: Part | undefined
 }
 export const LOG_ENTRY: Fields<LogEntry> = {
-  key: text(),
+  key: storedKey,
   length: count,
   bytes: count,
   plainBytes: count,
@@ -67,10 +75,14 @@ export const emptyLog = (key: LogKey): LogEntry => ({
 /** All objects of a log are below this path. */
 export const pathOf = (key: LogKey): string => `logs/${key}/`
 
-/** The keys of the logs that have any object. */
-export async function logsIn({ objects, path }: PartStore): Promise<ReadonlySet<LogKey>> {
-  const found = await objects.list(`${path}logs/`)
-  return new Set(found.flatMap(({ name }) => (/logs\/(\w+)\//.exec(name)?.[1] as LogKey | undefined) ?? []))
+/** The keys of the logs that have any object, or of the first {@link MOST_LISTED}. */
+export async function logsIn(store: PartStore): Promise<ReadonlySet<LogKey>> {
+  const keys = new Set<LogKey>()
+  for await (const names of store.names('logs/')) {
+    for (const name of names) keys.add(name.split('/')[1] as LogKey)
+    if (keys.size > MOST_LISTED) break
+  }
+  return keys
 }
 
 interface Inventory {
@@ -253,38 +265,33 @@ export class StoredLog {
     this.entry = entry
   }
 
-  /** Those blocks, which must be ascending. Their frames are all fetched at once. */
+  /** Those blocks, which must be ascending. */
   async read(blockNumbers: readonly number[]): Promise<readonly Uint8Array[]> {
     const frames = await this.frames()
-    const places = blockNumbers.map((at) => this.#frameWith(frames, at))
-    const wanted = [...new Set(places)]
-    const read = await this.#store.read(
-      wanted.map((n) => frames[n]![0]),
-      frameContent,
-    )
-    const byFrame = new Map(wanted.map((n, at) => [n, read[at]!]))
-    return blockNumbers.map((at, n) => byFrame.get(places[n]!)!.at(at - frames[places[n]!]![1])!)
+    const wanted = Map.groupBy(blockNumbers, (at) => this.#frameWith(frames, at))
+    const found: Uint8Array[] = []
+    for await (const { place, begin, blocks } of this.#contents(frames, [...wanted.keys()]))
+      for (const at of wanted.get(place)!) found.push(blocks[at - begin]!)
+    return found
   }
 
   /** The blocks from `from` up to `to`, a few megabytes at a time. The next ones are fetched meanwhile. */
   async *scan(from = 0, to = this.entry.length): AsyncGenerator<readonly Uint8Array[]> {
     if (from >= to) return
     const frames = await this.frames()
-    const last = this.#frameWith(frames, to - 1)
-    const fetch = (first: number) => {
-      const some = frames.slice(first, Math.min(last + 1, first + SCAN_FRAMES))
-      const read = this.#store.read(
-        some.map(([each]) => each),
-        frameContent,
-      )
-      read.catch(() => {}) // It is awaited later, or not needed any more.
-      return read
-    }
-    let first = this.#frameWith(frames, from)
-    for (let next = fetch(first); first <= last; first += SCAN_FRAMES) {
-      const [current, begin] = [next, frames[first - 1]?.[1] ?? 0]
-      next = fetch(first + SCAN_FRAMES)
-      yield (await current).flat().slice(Math.max(0, from - begin), to - begin)
+    const [first, last] = [this.#frameWith(frames, from), this.#frameWith(frames, to - 1)]
+    const places = Array.from({ length: last + 1 - first }, (_, n) => first + n)
+    let step: Uint8Array[] = []
+    let stepBytes = 0
+    for await (const { place, begin, blocks } of this.#contents(frames, places)) {
+      for (const block of blocks.slice(Math.max(0, from - begin), to - begin)) {
+        step.push(block)
+        stepBytes += block.length
+      }
+      if (place < last && stepBytes < CHUNK_BYTES && step.length < SCAN_BLOCKS) continue
+      yield step
+      step = []
+      stepBytes = 0
     }
   }
 
@@ -292,9 +299,31 @@ export class StoredLog {
   async lengthAt(stamp: number): Promise<number> {
     if (stamp >= this.entry.stamp) return this.entry.length
     const frames = await this.frames()
-    const [first, end] = frames[firstWhere(frames, ([, , last]) => last > stamp)]!
-    const blocks = (await this.#store.read([first], frameContent))[0]!
-    return end - blocks.length + blocks.findIndex((block) => (stampOf(block) ?? 0) > stamp)
+    const place = firstWhere(frames, ([, , last]) => last > stamp)
+    for await (const { begin, blocks } of this.#contents(frames, place < frames.length ? [place] : [])) {
+      const later = blocks.findIndex((block) => (stampOf(block) ?? 0) > stamp)
+      if (later >= 0) return begin + later
+    }
+    throw this.#store.bad(pathOf(this.entry.key), 'lacks the stamps that its manifest claims')
+  }
+
+  /** The blocks of the frames at those places of the table, each with the number of its first block. */
+  async *#contents(frames: readonly Frame[], places: readonly number[]) {
+    let n = 0
+    for await (const blocks of this.#store.values(
+      places.map((place) => frames[place]![0]),
+      frameContent,
+    )) {
+      const place = places[n++]!
+      const [[object], end] = frames[place]!
+      const begin = frames[place - 1]?.[1] ?? 0
+      if (blocks.length !== end - begin) throw this.#store.bad(object, 'does not fit its table of frames')
+      // Each reader of a journal decodes the headers [bound-before-unpacking].
+      const allowance = new Allowance()
+      if (blocks.some((block) => block.length > FRAME_BYTES && !allowance.spend(headerIn(block))))
+        throw this.#store.bad(object, TOO_LARGE)
+      yield { place, begin, blocks }
+    }
   }
 
   /** The actors of a journal in that span, in order, some at a time. Without an inventory, it reads the whole log once. */
@@ -311,12 +340,12 @@ export class StoredLog {
       first,
       firstWhere(pages, ([name]) => name >= to),
     ))
-      yield inSpan((await this.#store.read([each], page))[0]!)
+      yield inSpan(await this.#store.read(each, page))
   }
 
   /** Reads the parts that a scan leaves out. */
   async checkInventory(): Promise<void> {
-    for (const [, each] of (await this.#readInventory()).pages) await this.#store.read([each], anything)
+    for (const [, each] of (await this.#readInventory()).pages) await this.#store.read(each, anything)
   }
 
   /** All parts of the log. */
@@ -328,15 +357,29 @@ export class StoredLog {
   }
 
   frames(): Promise<readonly Frame[]> {
-    if (this.entry.inventory === undefined) return Promise.resolve(this.entry.frames)
-    this.#frames ??= this.#readInventory().then(
-      async ({ frames }) => (await this.#store.read([frames], list(frame)))[0]!,
-    )
+    this.#frames ??= this.#readFrames()
     return this.#frames
   }
 
+  /** Refuses a table that leaves out blocks, or leads to a part twice: a few bytes could then stand for a log without end. */
+  async #readFrames(): Promise<readonly Frame[]> {
+    const { key, length, inventory, frames: listed } = this.entry
+    const frames = inventory
+      ? await this.#store.read((await this.#readInventory()).frames, list(frame))
+      : listed
+    const follows = ([[object, offset], end]: Frame, n: number): boolean => {
+      const [[former, formerOffset = 0] = [], begin = 0] = frames[n - 1] ?? []
+      return (
+        end > begin &&
+        (object === former ? offset > formerOffset : object.startsWith(`${pathOf(key)}${begin}-`))
+      )
+    }
+    if ((frames.at(-1)?.[1] ?? 0) === length && frames.every(follows)) return frames
+    throw this.#store.bad(pathOf(key), 'has a table of frames that is forged')
+  }
+
   #readInventory(): Promise<Inventory> {
-    this.#inventory ??= this.#store.read([this.entry.inventory!], inventory).then(([content]) => content!)
+    this.#inventory ??= this.#store.read(this.entry.inventory!, inventory)
     return this.#inventory
   }
 

@@ -10,18 +10,23 @@
 //   lacks the key, or has another one, writes nothing to the address, not even a new timeline. If a marker
 //   is damaged, the manifests of its timeline show the key and the mesh.
 
-import { count, object, text } from '../shapes.ts'
+import { object, text } from '../shapes.ts'
+import { Allowance } from './allowance.ts'
 import { manifestsIn, newestSummaryIn } from './catalog.ts'
 import type { Cipher } from './cipher.ts'
+import { inParallel } from './in-parallel.ts'
 import type { ObjectStore } from './object-store.ts'
 import { BadObject, ObjectOfOtherFormat, PartStore } from './parts.ts'
+import { storedStamp } from './stored-log.ts'
+
+const READS_AT_ONCE = 32
 
 interface Marker {
   readonly meshId: string
   /** When it began, in wall-clock milliseconds. */
   readonly at: number
 }
-const marker = object<Marker>({ meshId: text(), at: count })
+const marker = object<Marker>({ meshId: text(), at: storedStamp })
 
 export interface Timeline extends Marker {
   readonly number: number
@@ -48,8 +53,9 @@ export class Timelines {
   /** Oldest first. Rejects with BadObject for a wrong key, or with OtherFormat before anybody can begin a timeline among those of another release. */
   async all(): Promise<readonly Timeline[]> {
     const numbers = await this.numbers()
+    const allowance = new Allowance()
     const read = (number: number) =>
-      this.#markers.getValue(markerOf(number), marker).then(
+      this.#markers.getValue(markerOf(number), marker, allowance).then(
         ({ value }) => ({ ...value, number }),
         (error: unknown) => this.#withoutMarker(number, error),
       )
@@ -58,7 +64,11 @@ export class Timelines {
     for (const number of beside)
       if (number > 0 && !numbers.includes(number) && (await this.#newestOf({ number })) > 0)
         numbers.push(number)
-    const all: Timeline[] = await Promise.all(numbers.sort((a, b) => a - b).map(read))
+    const all: Timeline[] = await inParallel(
+      numbers.sort((a, b) => a - b),
+      READS_AT_ONCE,
+      read,
+    )
     for (let n = all.length - 2; n >= 0; n--) if (all[n]!.damage) all[n] = { ...all[n]!, at: all[n + 1]!.at }
     return all
   }
@@ -76,7 +86,7 @@ export class Timelines {
   /** Those that have a marker. A rule of the bucket that deletes old objects takes it first, and so does emptying the bucket. */
   async numbers(): Promise<number[]> {
     const found = await this.#objects.list('timelines/')
-    return found.flatMap(({ name }) => /^timelines\/(\d+)$/.exec(name)?.slice(1).map(Number) ?? [])
+    return found.flatMap(({ name }) => /^timelines\/([1-9]\d{0,14})$/.exec(name)?.slice(1).map(Number) ?? [])
   }
 
   /** Whether the store may have been exchanged since the last request, and asking costs nothing. */

@@ -512,12 +512,16 @@ function decodeHeader(header: Uint8Array): readonly [at: number, readonly Header
   }
 }
 
+/** The bytes of the header of a block, unchecked. None if the block is of another format. */
+export function headerIn(block: Uint8Array): Uint8Array {
+  if (block.length < PREFIX_BYTES || block[0] !== VERSION) return block.subarray(0, 0)
+  const length = new DataView(block.buffer, block.byteOffset, block.byteLength).getUint32(1)
+  return block.subarray(PREFIX_BYTES, PREFIX_BYTES + length)
+}
+
 /** Undefined if its header cannot be read. */
 export function stampOf(block: Uint8Array): number | undefined {
-  return tryRead(() => {
-    const length = new DataView(block.buffer, block.byteOffset, block.byteLength).getUint32(1)
-    return timed(decode(block.subarray(PREFIX_BYTES, PREFIX_BYTES + length)))[0]
-  }, block)
+  return tryRead(() => timed(decode(headerIn(block)))[0], block)
 }
 
 /** Returns the records of a block without decoding their bodies. Throws {@link UnreadableBlock}. */

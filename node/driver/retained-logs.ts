@@ -11,7 +11,7 @@
 // - [retention-never-harms] No failure here reaches the peer: a log that cannot be retained is dropped all the same.
 
 import type { ByteRange, ObjectStore } from '../../checkpoint/archive/object-store.ts'
-import { hashOf, PartStore } from '../../checkpoint/archive/parts.ts'
+import { hashOf, isOwnName, PartStore } from '../../checkpoint/archive/parts.ts'
 import {
   emptyLog,
   LOG_ENTRY,
@@ -39,6 +39,8 @@ const USUAL_QUEUE = 4
 /** A directory and four files, each rounded up to a block of the file system. */
 const OVERHEAD_BYTES = 16 * 1024
 const CHECKSUM_BYTES = 16
+/** A descriptor takes about 400 bytes. */
+const DESCRIPTOR_RANGE: ByteRange = [0, 4096]
 
 export interface RetainedLog extends LogEntry {
   /** A data directory may be used for another mesh, whose journals have the same ordinals and names. */
@@ -127,7 +129,7 @@ export class RetainedLogs {
 
   /** Bytes of an object, for another host. Undefined unless it is one of a retained log. */
   async bytesOf(name: string, range: ByteRange): Promise<Uint8Array | undefined> {
-    const isOwn = /^logs\/\w+\/[\w-]+$/.test(name) && this.#logs.has(keyIn(name))
+    const isOwn = isOwnName(name) && this.#logs.has(keyIn(name))
     return isOwn ? this.#options.objects.get(name, range) : undefined
   }
 
@@ -225,7 +227,7 @@ export class RetainedLogs {
     return this.#inTurn(async () => {
       for (const log of this.#logs.values()) if (isErased(log)) this.#remove(log)
       await this.#removing
-      await this.#removeRemains(await this.#options.objects.list(''))
+      await this.#removeRemains()
     })
   }
 
@@ -254,22 +256,24 @@ export class RetainedLogs {
 
   async #readDescriptors(): Promise<void> {
     const { objects } = this.#options
-    const all = await objects.list('')
     const found: RetainedLog[] = []
-    for (const { name } of all) {
-      if (name !== descriptorOf(keyIn(name)) || this.#stopped) continue
-      const stored = await objects.get(name).catch(() => undefined)
-      const log = stored && descriptorIn(stored)
-      if (log?.key === keyIn(name)) found.push(log)
-    }
+    for await (const names of this.#parts.names('logs/'))
+      for (const name of names) {
+        if (name !== descriptorOf(keyIn(name)) || this.#stopped) continue
+        const stored = await objects.get(name, DESCRIPTOR_RANGE).catch(() => undefined)
+        const log = stored && descriptorIn(stored)
+        if (log?.key === keyIn(name)) found.push(log)
+      }
     for (const log of found.sort((a, b) => a.retiredAt - b.retiredAt)) this.#add(log)
-    if (!this.#stopped) await this.#removeRemains(all)
+    if (!this.#stopped) await this.#removeRemains()
   }
 
   /** Of uploads and removals that were interrupted, and of logs with a damaged descriptor. */
-  async #removeRemains(all: readonly { readonly name: string }[]): Promise<void> {
-    const remains = all.map(({ name }) => name).filter((name) => !this.#logs.has(keyIn(name)))
-    if (remains.length > 0) await this.#options.objects.remove(remains)
+  async #removeRemains(): Promise<void> {
+    for await (const names of this.#parts.names('logs/')) {
+      const remains = names.filter((name) => !this.#logs.has(keyIn(name)))
+      if (remains.length > 0) await this.#options.objects.remove(remains)
+    }
   }
 
   #add(log: RetainedLog): void {

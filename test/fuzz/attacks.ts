@@ -1,6 +1,7 @@
 // Inputs that try to cost far more than their size, by target. Chance rarely makes them, and most are too large to be
 // kept as bytes.
 
+import { manyItems, plainPart } from '../../checkpoint/archive/test-support/forgery.ts'
 import type { SettledCall } from '../../checkpoint/records/call-table.ts'
 import { encode } from '../../checkpoint/records/codec.ts'
 import { KEYS, PIECES, VALUE } from '../../checkpoint/records/patches.ts'
@@ -137,6 +138,10 @@ export const attacks: Readonly<Record<string, Readonly<Record<string, Buffer>>>>
     'a list that gets very long': patched([KEYS, [], 'list', [PIECES, [0, 2 ** 24], 2 ** 24, [VALUE, 1]]]),
     'lists of holes': patched([KEYS, [], 'list', [PIECES, [times(3, holes), 0, 1]]]),
     'a prototype': patched([KEYS, [], '__proto__', [KEYS, [], 'a', [VALUE, 1]]]),
+  },
+  'archive-markers': {
+    'compressed empty Maps': plainPart(manyItems(2 ** 20)),
+    'compressed zeros': plainPart(manyItems(2 ** 24, 0)),
   },
   'hard-state-file': { 'headers that claim the rest': claims('AMF4', Buffer.from(noHardState)) },
   'write-ahead-file': { 'headers that claim the rest': claims('AMW1', hex('00')) },

@@ -1,7 +1,9 @@
 // The past of the registry. Each term has a log that begins with a snapshot, and the pointer says how much of each earlier
 // log counts. Replaying one gives the table as it was at any stamp.
 
+import { Allowance, TOO_LARGE } from '../../../checkpoint/archive/allowance.ts'
 import { StoreUnavailable } from '../../../checkpoint/archive/object-store.ts'
+import { BadObject } from '../../../checkpoint/archive/parts.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { generationOf } from '../../../mesh/generation.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
@@ -117,10 +119,18 @@ export class RegistryReplay {
   /** It has met a command, or a snapshot, beyond its stamp. */
   isOver = false
   readonly #upTo: number
-  readonly #reader = new BlockReader({ encode, decode })
+  /** The parts of the snapshot are kept until the last one has come. */
+  readonly #forSnapshot = new Allowance()
+  readonly #reader = new BlockReader({ encode, decode: (bytes) => this.#decode(bytes) })
 
   constructor(upTo = Number.POSITIVE_INFINITY) {
     this.#upTo = upTo
+  }
+
+  /** The blocks may come from an archive without a key [bound-before-unpacking]. */
+  #decode(bytes: Uint8Array): unknown {
+    if ((this.table ? new Allowance() : this.#forSnapshot).spend(bytes)) return decode(bytes)
+    throw new BadObject('logs/', `has a block of the registry that ${TOO_LARGE}`)
   }
 
   add(block: Uint8Array): Replayed {

@@ -105,7 +105,10 @@ class Verification {
   }
 
   async #readObject(store: PartStore, parts: readonly Part[], log: LogKey): Promise<void> {
-    await this.noting(store.read(parts, anything), log)
+    const readAll = async (): Promise<void> => {
+      for await (const _ of store.values(parts, anything));
+    }
+    await this.noting(readAll(), log)
     this.#advance(parts.reduce((sum, [, , length]) => sum + length, 0))
   }
 

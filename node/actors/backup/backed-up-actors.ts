@@ -26,6 +26,8 @@ import { type ActorEntry, entryIn } from '../type/actor-entry.ts'
 
 /** The decoded headers of small records take some times as much memory. */
 const PARTITION_BYTES = 16 * 1024 * 1024
+/** Enough for 256 GiB. Without a key, a forger chooses the size that a backup claims. */
+const MOST_PARTITIONS = 16 * 1024
 /** What each partition collects before it is written: 4 MiB for each GiB of the backup. */
 const CHUNK_BYTES = 64 * 1024
 /** No part of an archive has this label. */
@@ -113,7 +115,7 @@ export async function* actorsIn(
     const size = journals.reduce((sum, { key }) => sum + reader.log(key).entry.plainBytes, 0)
     const partitions = await Partitions.open(
       directory,
-      Math.ceil(size / (wanted.partitionBytes ?? PARTITION_BYTES)),
+      Math.min(MOST_PARTITIONS, Math.ceil(size / (wanted.partitionBytes ?? PARTITION_BYTES))),
       key,
     )
     try {

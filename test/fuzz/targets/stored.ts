@@ -5,16 +5,13 @@ import { ftruncateSync, openSync, readFileSync, writeFileSync, writeSync } from 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import { zstdCompressSync } from 'node:zlib'
 import Hypercore from 'hypercore'
 import Verifier from 'hypercore/lib/verifier.js'
 import { BackupFile } from '../../../checkpoint/archive/backup-file.ts'
-import { Catalog } from '../../../checkpoint/archive/catalog.ts'
 import { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import { MemoryObjects } from '../../../checkpoint/archive/object-store.ts'
-import { BadObject, hashOf, PartStore } from '../../../checkpoint/archive/parts.ts'
-import { emptyLog, LogUpload } from '../../../checkpoint/archive/stored-log.ts'
-import { FORMAT } from '../../../checkpoint/format.ts'
+import { BadObject, PartStore } from '../../../checkpoint/archive/parts.ts'
+import { objectWith } from '../../../checkpoint/archive/test-support/forgery.ts'
 import type { CallTableData } from '../../../checkpoint/records/call-table.ts'
 import {
   checkUser,
@@ -54,7 +51,7 @@ import { SegmentFile } from '../../../checkpoint/store/segment-file.ts'
 import { readAhead } from '../../../checkpoint/store/write-ahead-file.ts'
 import type { ActorKey, BootId, LogKey, StoreId } from '../../../mesh/ids.ts'
 import type { Pointer } from '../../../mesh/log-types.ts'
-import { reachOf, readSource } from '../../../node/actors/archive/archive-reader.ts'
+import { readSource } from '../../../node/actors/archive/archive-reader.ts'
 import { BadInputError } from '../../../node/api/errors.ts'
 import * as samples from '../../../node/net/transport/test-support/samples.ts'
 import * as envelopes from '../envelopes.ts'
@@ -236,34 +233,12 @@ const backup = await written((file) =>
 )
 
 const FIRST_MANIFEST = 'manifests/0000000001'
-const archive = new PartStore(new MemoryObjects(), '', undefined)
-const upload = new LogUpload(archive, emptyLog(log), true)
-await upload.add(blocks)
-await new Catalog(archive).commit(
-  {
-    meshId: log,
-    clockSteps: [[5, 1]],
-    spans: [
-      { from: 1, to: { stamp: 9, ordinal: 1, blocks: 1 } },
-      { from: 12, gap: 'lost' },
-    ],
-    position: { mark: log, depth: 0, generation: 0, blocks: 1 },
-  },
-  [{ ...(await upload.flush()), class: 'journal', ordinal: 1 }],
-)
-const manifest = encode((await archive.getValue(FIRST_MANIFEST, (value) => value)).value)
 
-/** Anybody can give an object the right hash. */
-async function storeWith(part: Uint8Array, key?: Cipher): Promise<PartStore> {
-  const store = new PartStore(new MemoryObjects(), '', key)
-  const stored = Buffer.concat([Uint8Array.of(FORMAT), part])
-  await store.objects.put(FIRST_MANIFEST, Buffer.concat([hashOf(stored), stored]))
+async function storeWith(part: Uint8Array): Promise<PartStore> {
+  const store = new PartStore(new MemoryObjects(), '', cipher)
+  await store.objects.put(FIRST_MANIFEST, objectWith(part))
   return store
 }
-
-const readManifest = async (content: Uint8Array): Promise<unknown> =>
-  reachOf(await Catalog.read(await storeWith(Buffer.concat([Uint8Array.of(1), zstdCompressSync(content)]))))
-await readManifest(manifest) // Throws if the target would refuse even its seed.
 
 const encrypted = new PartStore(new MemoryObjects(), '', cipher).wrap('value', 0, FIRST_MANIFEST)
 
@@ -299,7 +274,7 @@ export const stored: Targets = {
     seeds: [encrypted],
     share: 10,
     refusal: BadObject,
-    read: async (bytes) => (await storeWith(bytes, cipher)).getValue(FIRST_MANIFEST, (value) => value),
+    read: async (bytes) => (await storeWith(bytes)).getValue(FIRST_MANIFEST, (value) => value),
     check: (_value, bytes) => deepStrictEqual(Buffer.from(bytes), encrypted),
   }),
   proofs: target({
@@ -349,5 +324,4 @@ export const stored: Targets = {
         new PartStore(objects, '', undefined).getValue('value', (value) => value),
       ),
   }),
-  manifests: target({ seeds: [copy(manifest)], share: 30, read: readManifest }),
 }

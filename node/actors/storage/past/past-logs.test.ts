@@ -144,7 +144,7 @@ describe('retaining', () => {
     await write('more')
     const second = await retire()
     const { objects } = peer('a').retained
-    objects.set('logs/0123/0-4567', Uint8Array.of(1))
+    objects.set('logs/0123/0-4567456745674567', Uint8Array.of(1))
     objects.get(`logs/${first.key}/descriptor`)![40]! ^= 1
     mesh.crash('a')
     await mesh.restart('a')

@@ -1,11 +1,7 @@
 // Finds a log wherever the mesh still has it: in the store or among the retained logs (node/driver/retained-logs.ts), of
 // this peer or of another host. Retained blocks have no proofs, so only hosts are asked, and only hosts may ask.
 
-import {
-  type ByteRange,
-  type ObjectStore,
-  StoreUnavailable,
-} from '../../../../checkpoint/archive/object-store.ts'
+import { type ObjectStore, StoreUnavailable, WHOLE } from '../../../../checkpoint/archive/object-store.ts'
 import { BadObject, PartStore } from '../../../../checkpoint/archive/parts.ts'
 import { StoredLog } from '../../../../checkpoint/archive/stored-log.ts'
 import { bytes, count, list, nullable, object, text, tuple } from '../../../../checkpoint/shapes.ts'
@@ -241,7 +237,7 @@ class HostObjects implements ObjectStore {
     this.#host = host
   }
 
-  async get(name: string, [offset, length]: ByteRange = [0, Number.MAX_SAFE_INTEGER]) {
+  async get(name: string, [offset, length] = WHOLE) {
     const pieces: Uint8Array[] = []
     for (let done = 0; done < length; done += ANSWER_BYTES) {
       const piece = await askHost(this.#mesh, this.#host, OBJECT, [name, offset + done, length - done])
