@@ -4,6 +4,7 @@
 import { expect, test, vi } from 'vitest'
 import { Cipher } from '../checkpoint/archive/cipher.ts'
 import { MemoryObjects } from '../checkpoint/archive/object-store.ts'
+import { PATIENCE_MS } from '../checkpoint/archive/requests.ts'
 import { Timelines } from '../checkpoint/archive/timelines.ts'
 import { stampOf } from '../checkpoint/records/records.ts'
 import type { PeerId } from '../mesh/ids.ts'
@@ -997,3 +998,69 @@ test.each([
   expect(at.runtimes.get(at.head)!.archiver.status!.problem).toContain(why)
   expect([...objects.objects.keys()]).toEqual(before)
 })
+
+test('[only-a-successor-supersedes]: a marker and a lease from somebody without the key stop neither writes nor uploads', async () => {
+  const [objects, key] = [new MemoryObjects(), new Cipher(new Uint8Array(32))]
+  const at = await meshOf(1, { archive: { objects, key } })
+  await at.mesh.clock.run(5000)
+  for (const name of ['timelines/7', 'leases/999999990000']) await objects.put(name, Uint8Array.of(1))
+  for (const token of ['one', 'two']) {
+    await at.mesh.clock.run(35_000)
+    await at.call(at.head, 'a', 'add', token)
+  }
+  await at.mesh.clock.run(5000)
+  const reader = await ArchiveReader.open(objects, key)
+  expect((await restored(at, reader, undefined, 'a')).tokens).toEqual([['one', 'two']])
+})
+
+test('[damage-ends-timeline]: a successor goes on after nothing but damage to its own timeline', async () => {
+  const objects = new MemoryObjects()
+  await new Timelines(objects, undefined).begin([], { meshId: 'former', at: EPOCH })
+  const at = await meshOf(1, { archive: { objects } })
+  const archiver = () => at.runtimes.get(at.head)!.archiver
+  await at.mesh.await(archiver().takeOver())
+  await at.mesh.clock.run(5000)
+  expect(archiver().status).toMatchObject({ timeline: 2, problem: undefined })
+  spoil(objects, /^timelines\/2|^2/, Uint8Array.of(1))
+  await deploy(at)
+  await at.mesh.clock.run(10_000)
+  expect(archiver().status).toMatchObject({ timeline: 3, problem: undefined })
+})
+
+test('[highest-lease-counts]: an object with the last number does not make a lease that nobody can see', async () => {
+  const [objects, clock] = [new MemoryObjects(), { now: () => 0 } as never]
+  await objects.put('leases/900000000000', Uint8Array.of(1))
+  const lease = new Lease(objects, undefined, clock)
+  await lease.look()
+  await expect(lease.write('holder')).rejects.toThrow('Remove the objects below leases/')
+})
+
+test('[highest-lease-counts]: in a store that deletes nothing and lists in any order, as a directory does', async () => {
+  const objects = Object.assign(new MemoryObjects(), {
+    remove: async () => {},
+    async *pages(prefix: string) {
+      const oldestFirst = (await objects.list(prefix)).toReversed()
+      yield* [oldestFirst.slice(0, 100), oldestFirst.slice(100)]
+    },
+  })
+  const [holder, other] = [0, 1].map(() => new Lease(objects, undefined, { now: () => 0 } as never))
+  for (let n = 0; n < 101; n++) await holder!.write(n < 100 ? 'former' : 'present')
+  await other!.look()
+  expect(other!.seen?.holder).toBe('present')
+})
+
+test.each(['put', 'list'] as const)(
+  '[founder-holds-lease]: one %s that hangs until it is given up does not cost the lease',
+  async (method) => {
+    const { at, objects, caughtUp } = await archivedMesh(1)
+    await caughtUp()
+    const seen = watch(founder(at, otherWayTo(objects)))
+    await at.mesh.clock.run(LEASE_MS)
+    const hang = () =>
+      new Promise<never>((_, reject) => at.mesh.clock.set(PATIENCE_MS, () => reject('too slow')))
+    const spy = vi.spyOn(objects, method).mockImplementationOnce(hang)
+    await at.mesh.clock.run(3 * LEASE_MS)
+    expect(spy.mock.calls[0]![0]).toContain('leases/')
+    expect(seen.settled).toBe(false)
+  },
+)

@@ -37,6 +37,16 @@ export interface Timeline extends Marker {
 /** It differs from that of any timeline at another address, too. */
 export const idOf = ({ number, meshId, at }: Timeline): string => `${number} ${meshId.slice(0, 16)} ${at}`
 
+/** The newest that shows its mesh. Anybody can put an object that does not, also without the key. */
+export const lastKnownOf = (all: readonly Timeline[]): Timeline | undefined =>
+  all.findLast(({ meshId }) => meshId !== '')
+
+/** Whether a mesh may begin the next timeline although the last one is not its own. `succeeds`: as in its registry. */
+export function mayFollow(all: readonly Timeline[], succeeds: string | undefined): boolean {
+  const last = lastKnownOf(all)
+  return last === undefined || [last, all.at(-1)!].some((each) => idOf(each) === succeeds)
+}
+
 const markerOf = (number: number): string => `timelines/${number}`
 
 export class Timelines {

@@ -23,6 +23,10 @@ const joined = (...parts: readonly (Buffer | readonly Buffer[])[]): Buffer => Bu
 
 const holes = new Array(10_000)
 const longNumber = joined(hex('c2 a1 66'), Buffer.from('length'), head(0, 2 ** 24))
+const ofArchive = {
+  'compressed empty Maps': plainPart(manyItems(2 ** 20)),
+  'compressed zeros': plainPart(manyItems(2 ** 24, 0)),
+}
 const ofCbor = {
   'lists of holes': cbor(times(3, holes)),
   'a number of a declared length': longNumber,
@@ -139,10 +143,8 @@ export const attacks: Readonly<Record<string, Readonly<Record<string, Buffer>>>>
     'lists of holes': patched([KEYS, [], 'list', [PIECES, [times(3, holes), 0, 1]]]),
     'a prototype': patched([KEYS, [], '__proto__', [KEYS, [], 'a', [VALUE, 1]]]),
   },
-  'archive-markers': {
-    'compressed empty Maps': plainPart(manyItems(2 ** 20)),
-    'compressed zeros': plainPart(manyItems(2 ** 24, 0)),
-  },
+  'archive-markers': ofArchive,
+  'archive-leases': ofArchive,
   'hard-state-file': { 'headers that claim the rest': claims('AMF4', Buffer.from(noHardState)) },
   'write-ahead-file': { 'headers that claim the rest': claims('AMW1', hex('00')) },
 }

@@ -14,7 +14,12 @@
 //   exists. So no other mesh has owned the archive in between.
 
 import type { Cipher } from '../../../checkpoint/archive/cipher.ts'
-import { type ObjectStore, pagesIn, StoreUnavailable } from '../../../checkpoint/archive/object-store.ts'
+import {
+  type ObjectStore,
+  pagesIn,
+  StoreRefusal,
+  StoreUnavailable,
+} from '../../../checkpoint/archive/object-store.ts'
 import { BadObject, PartStore } from '../../../checkpoint/archive/parts.ts'
 import { Timelines } from '../../../checkpoint/archive/timelines.ts'
 import { flag, list, object, text } from '../../../checkpoint/shapes.ts'
@@ -41,11 +46,16 @@ interface Holding {
   /** The last mesh has stopped in order, and the archive has all its changes. */
   readonly isComplete: boolean
 }
-const holding = object<Holding>({ holder: text(), formers: list(text()), isFree: flag, isComplete: flag })
+const HOLDER_LENGTH = 12
+/** Each renewal repeats what it has read, so a forger must not choose its size. */
+const holderId = text(HOLDER_LENGTH)
+const holding = object<Holding>({ holder: holderId, formers: list(holderId), isFree: flag, isComplete: flag })
 
-export const holderOf = (id: string): string => id.slice(-12)
+export const holderOf = (id: string): string => id.slice(-HOLDER_LENGTH)
 /** Names count down, so that the newest is listed first, also among thousands in a bucket that allows no deletions. */
 const FIRST_NAME = 999_999_999_999
+/** Only a stranger's object leads here. A lease beyond it would not be listed, so the archive would pass for vacant. */
+const LAST_NUMBER = 99_999_999_999
 const ENOUGH_LISTED = 100
 const nameOf = (number: number): string => `leases/${FIRST_NAME - number}`
 
@@ -84,6 +94,10 @@ export class Lease {
   /** Replaces the lease that was seen last. False if somebody else was faster; then it has looked again. */
   async write(id: string, { isFree = false, isComplete = false } = {}): Promise<boolean> {
     const [holder, number] = [holderOf(id), this.#number + 1]
+    if (number > LAST_NUMBER)
+      throw new StoreRefusal(
+        'somebody has used up the numbers of its lease. Remove the objects below leases/',
+      )
     const before = this.seen ? [...this.seen.formers, this.seen.holder] : []
     const formers = before.filter((each) => each !== holder).slice(-FORMER_HOLDERS)
     const value = { holder, formers, isFree, isComplete }
@@ -129,7 +143,9 @@ export class Lease {
     for await (const page of pagesIn(this.#store.objects, 'leases/')) {
       const names = page.flatMap(({ name }) => /^leases\/(9\d{11})$/.exec(name)?.slice(1) ?? [])
       for (const name of names) numbers.push(FIRST_NAME - Number(name))
-      if (numbers.length >= ENOUGH_LISTED) break
+      // A directory lists in any order, so its highest number may come last.
+      if (numbers.length >= ENOUGH_LISTED && numbers.every((each, n) => n === 0 || each < numbers[n - 1]!))
+        break
     }
     return numbers
   }

@@ -11,9 +11,9 @@
 
 import type { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import type { ObjectStore } from '../../../checkpoint/archive/object-store.ts'
-import { idOf, Timelines } from '../../../checkpoint/archive/timelines.ts'
+import { lastKnownOf, mayFollow, Timelines } from '../../../checkpoint/archive/timelines.ts'
 import { outside } from '../../api/running-call.ts'
-import { Signal } from '../../ports/timing.ts'
+import { Signal, within } from '../../ports/timing.ts'
 import type { RuntimeParts } from '../host/runtime-parts.ts'
 import { holderOf, Lease, RENEW_MS } from './lease.ts'
 
@@ -100,8 +100,10 @@ export class Ownership {
     // The lease comes first: a holder begins its timeline before it gives the lease back.
     await lease.look()
     const all = await new Timelines(objects!, key()).all() // [one-key-per-address]
-    const [last, { seen }] = [all.at(-1), lease]
-    const mayBegin = last === undefined || (seen === undefined && idOf(last) === mesh.registry?.succeeds)
+    const { seen } = lease
+    // Objects that cannot be read show no successor. But a damaged timeline may be that of the holder of a sound lease.
+    const last = seen ? all.at(-1) : lastKnownOf(all)
+    const mayBegin = all.length === 0 || (seen === undefined && mayFollow(all, mesh.registry?.succeeds))
     const isNext = last?.meshId === meshId || (mayBegin && isArchiver()) // [newest-timeline-regains-lease]
     const mayTake = (): boolean =>
       this.#isOwn(lease.seen?.holder) || (isNext && lease.seen === seen && (lease.isVacant || !seen))
@@ -135,8 +137,19 @@ export class Ownership {
     for (await this.#ended.wait(RENEW_MS); !closed(); await this.#ended.wait(RENEW_MS)) {
       const standsIn = !isArchiverWell() && !mesh.registry?.isSuperseded
       // The rounds report a store that fails.
-      if (isArchiver() || standsIn || this.#standing === 'superseded') await this.renew().catch(() => {})
+      if (isArchiver() || standsIn || this.#standing === 'superseded')
+        await this.#renewInTime().catch(() => {})
       if (closed()) return
     }
+  }
+
+  /** A request that hangs is given up only when the lease has expired. So a second renewal passes a slow one. */
+  async #renewInTime(): Promise<void> {
+    const { mesh, objects, key, clock, closed } = this.#init
+    const renewal = this.renew()
+    if ((await within(clock, renewal, 2 * RENEW_MS, undefined)) !== undefined || closed()) return
+    const lease = new Lease(objects!, key(), clock)
+    const isHeld = (): boolean => this.#standing === 'owner' && this.#isOwn(lease.seen?.holder)
+    await Promise.allSettled([renewal, lease.look().then(() => lease.writeIf(isHeld, mesh.pointer!.meshId))])
   }
 }

@@ -47,7 +47,12 @@ import {
   pathOf,
   StoredLog,
 } from '../../../checkpoint/archive/stored-log.ts'
-import { idOf, type Timeline, type Timelines } from '../../../checkpoint/archive/timelines.ts'
+import {
+  lastKnownOf,
+  mayFollow,
+  type Timeline,
+  type Timelines,
+} from '../../../checkpoint/archive/timelines.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { BootId, LogKey } from '../../../mesh/ids.ts'
 import { stampAt } from '../../../mesh/registry/stamps.ts'
@@ -165,7 +170,7 @@ export class TimelineWriter {
     const { meshId, succeeds } = mesh.registry!
     const all = await timelines.all()
     const init = { ...given, retentionMs: (await retentionIn(timelines, all)) ?? given.retentionMs }
-    const last = all.findLast((each) => each.meshId !== '')
+    const last = lastKnownOf(all)
     const begin = async (): Promise<TimelineWriter> => {
       if (!(await init.renewLease())) throw new ForeignArchive('another mesh') // [own-timeline-only]
       const begun = await timelines.begin(all, { meshId, at: Math.round(clock.wall()) })
@@ -178,7 +183,7 @@ export class TimelineWriter {
         new Catalog(timelines.storeOf(begun)),
       )
     }
-    if (last === undefined || idOf(all.at(-1)!) === succeeds) return begin()
+    if (mayFollow(all, succeeds)) return begin()
     const own = all.filter((each) => each.meshId === meshId)
     for (const timeline of own.toReversed()) {
       const catalog = await Catalog.read(timelines.storeOf(timeline))
@@ -193,7 +198,7 @@ export class TimelineWriter {
           : new TimelineWriter(init, terms, all, timeline, catalog)
       if (timeline === last && position!.generation < terms.generation) return begin()
     }
-    throw new ForeignArchive(own.length > 0 ? ANOTHER_HISTORY : `the mesh ${last.meshId.slice(0, 8)}`)
+    throw new ForeignArchive(own.length > 0 ? ANOTHER_HISTORY : `the mesh ${last!.meshId.slice(0, 8)}`)
   }
 
   private constructor(

@@ -10,6 +10,8 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import { encodeBlock } from '../../../checkpoint/records/records.ts'
 import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
 import { iso, reachOf } from '../../../node/actors/archive/archive-reader.ts'
+import { Lease } from '../../../node/actors/archive/lease.ts'
+import { realClock } from '../../../node/ports/real-world.ts'
 import * as envelopes from '../envelopes.ts'
 import { type Targets, target } from '../target.ts'
 
@@ -59,6 +61,7 @@ async function readAll(store: ForgingStore): Promise<void> {
 const contents: Buffer[] = []
 await readAll(await archiveWith((value) => void contents.push(Buffer.from(encode(value)))))
 const marker = encode({ meshId: OPEN, at: 5 })
+const holding = encode({ holder: 'b', formers: ['a'], isFree: true, isComplete: true })
 
 export const archive: Targets = {
   /** The first byte says which part of the archive gets the content after its length. */
@@ -81,6 +84,19 @@ export const archive: Targets = {
       const objects = new MemoryObjects()
       await objects.put('timelines/1', objectWith(bytes))
       for (const { at, damage } of await new Timelines(objects, undefined).all()) if (!damage) iso(at)
+    },
+  }),
+  /** A renewal repeats what it has read. */
+  'archive-leases': target({
+    seeds: [plainPart(holding)],
+    share: 20,
+    refusal: BadObject,
+    read: async (bytes) => {
+      const objects = new MemoryObjects()
+      await objects.put('leases/999999999998', objectWith(bytes))
+      const lease = new Lease(objects, undefined, realClock)
+      await lease.look()
+      await lease.write(OPEN)
     },
   }),
 }
