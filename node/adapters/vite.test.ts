@@ -30,6 +30,7 @@ test('the dev server serves the gateway and loads edits, also after its restart,
     'other peer/identity.key': '',
     'other peer/store/1.log': '',
     'other peer/access.info': '{}',
+    'other peer/notes.json': '{}',
     'public/open.txt': 'raw',
     'public/monday': `${BACKUP_MARK}3\n`,
     'mail.txt': 'raw',
@@ -66,7 +67,7 @@ test('the dev server serves the gateway and loads edits, also after its restart,
     ...files.flatMap((file) => [`/${file}`, `/x/../${file}?import&raw`, `/@fs/${folder}/${file}?raw`]),
   ])
     expect(await statusOf(origin, path), path).toBe(403)
-  expect(await statusOf(origin, '/@id/~/link/access?import')).toBe(500)
+  expect(await statusOf(origin, '/@id/~/link/notes?import')).toBe(500)
   expect(await statusOf(origin, '/open.txt')).toBe(200)
   expect(await statusesAt(origin, 'evil.example')).toEqual([403, 403])
   expect(await statusesAt(origin, 'tunnel.example')).toEqual([200, 101])
