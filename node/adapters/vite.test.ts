@@ -67,7 +67,7 @@ test('the dev server serves the gateway and loads edits, also after its restart,
     ...files.flatMap((file) => [`/${file}`, `/x/../${file}?import&raw`, `/@fs/${folder}/${file}?raw`]),
   ])
     expect(await statusOf(origin, path), path).toBe(403)
-  expect(await statusOf(origin, '/@id/~/link/notes?import')).toBe(500)
+  expect(await statusOf(origin, '/@id/~/other%20peer/notes?import')).toBe(500)
   expect(await statusOf(origin, '/open.txt')).toBe(200)
   expect(await statusesAt(origin, 'evil.example')).toEqual([403, 403])
   expect(await statusesAt(origin, 'tunnel.example')).toEqual([200, 101])
