@@ -14,6 +14,9 @@ class Tally extends Actor {
   add(what: 'calls' | 'sends') {
     return ++this.state[what]
   }
+  start(steps: number) {
+    void this.context.actor(Job, 'one').send.run(steps)
+  }
   counts() {
     return this.state
   }
@@ -130,6 +133,18 @@ test('[checkpointed-call-outlives-caller]: a single peer goes on by itself, befo
   await mesh.restart(0)
   expect(await job.run(0)).toBe(5)
   await expectDone(5)
+})
+
+test('the retry of a send that has thrown does not overtake the call that was running', async () => {
+  const { mesh, job, planned, reach, crash } = await stage()
+  planned.set(1, diverge)
+  await mesh.actor(Tally, 'starter').start(50)
+  await mesh.settle()
+  const [reached, answer] = [reach(3), job.run(5)]
+  await reached
+  await mesh.advance('10 seconds')
+  await crash()
+  expect(await answer).toBe(5)
 })
 
 test('[checkpoint-follows-calls]: the branches of a method save all that they have begun', async () => {

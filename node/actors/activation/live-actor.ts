@@ -290,7 +290,7 @@ export class LiveActor {
     jobs.touch()
     const waiting = jobs.takeAll()
     const retries = [...this.log.taskQueue.calls()].flatMap(
-      ({ progress }) => (progress && jobs.find(progress.call)) ?? [],
+      ({ progress, isInterrupted }) => (!isInterrupted && progress && jobs.find(progress.call)) || [],
     )
     for (const job of retries) this.#recheck(job)
     // Unfinished calls have called other actors, so they run first, on the same state [enqueued-call-finishes].
