@@ -12,7 +12,7 @@ import { LongestFirst } from './test/longest-first.ts'
 const SIDE_BY_SIDE = [
   'mesh/**/*.test.ts',
   'checkpoint/**/*.test.ts',
-  'node/actors/**/!(*.real).test.ts', // those named so use real disks, sockets or threads
+  'node/{kernel,modules,loader}/**/!(*.real).test.ts', // those named so use real disks, sockets or threads
   'sim/**/*.test.ts',
   'testnet/check/**/*.test.ts',
   'testnet/in-process/**/*.test.ts',
@@ -27,7 +27,7 @@ const LONG_SIDE_BY_SIDE = [
   'checkpoint/archive/bucket.test.ts',
   'checkpoint/store/{damage,hypercore-store,hypercore-store.crash}.test.ts',
   'mesh/membership/simulation.test.ts',
-  'node/actors/activation/exactly-once.test.ts',
+  'node/kernel/activation/exactly-once.test.ts',
   'cli/bad-input.test.ts',
   'testnet/in-process/{checkpoint-crashes,finishing,many-workflows,reruns,restored-steps,transaction-crashes}.test.ts',
   'test/fuzz/*.test.ts',

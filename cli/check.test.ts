@@ -5,10 +5,10 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { rewriteBackup } from '../node/actors/backup/test-support/rewrite.ts'
-import type { CheckReport } from '../node/actors/check/findings.ts'
 import { CLOSE } from '../node/api/close.ts'
 import { Actor, createNode, index, type NodeOptions, unique, type Workflow } from '../node/index.ts'
+import { rewriteBackup } from '../node/modules/past/backup/test-support/rewrite.ts'
+import type { CheckReport } from '../node/modules/release-check/findings.ts'
 import { cli, tempDir } from './test-support/run-cli.ts'
 
 class Account extends Actor {

@@ -2,11 +2,11 @@
 
 import { createServer } from 'node:http'
 import { resolve } from 'node:path'
-import { whyNotImported } from '../node/actors/type/actors-module.ts'
 import { AppPeer } from '../node/adapters/app-peer.ts'
 import { AppSource } from '../node/adapters/app-source.ts'
 import { LEAVE_TIMEOUT_MS } from '../node/adapters/environment.ts'
 import { CLOSE } from '../node/api/close.ts'
+import { whyNotImported } from '../node/kernel/type/actors-module.ts'
 import { listenAt, placeOf } from '../node/net/http/http-listening.ts'
 import { refuseForeignHosts } from '../node/net/http/own-hosts.ts'
 import { servePage } from '../node/web/http/page.ts'

@@ -176,7 +176,7 @@ export const GRANTS = {
     recovery: HOSTS,
   },
 
-  /** By service. Checked in node/actors/call/exchange.ts and node/actors/watch/subscriptions.ts. */
+  /** By service. Checked in node/kernel/call/exchange.ts and node/modules/watches/subscriptions.ts. */
   frame: {
     call: {
       call: CALLERS,
@@ -196,7 +196,7 @@ export const GRANTS = {
     },
   },
 
-  /** Who may call and watch the mesh's own actors. Checked in node/actors/call/plain-calls.ts. */
+  /** Who may call and watch the mesh's own actors. Checked in node/kernel/call/plain-calls.ts. */
   builtIn: {
     'mesh:kv': CALLERS,
     'mesh:rechecks': CALLERS,

@@ -5,9 +5,9 @@ import { anything } from '../checkpoint/shapes.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId, peerOfBoot, typeOfActor } from '../mesh/ids.ts'
 import type { JournalEntry, RegistryState, ShardEntry } from '../mesh/registry/types.ts'
 import type { MeshSettings } from '../mesh/settings.ts'
-import type { ArchiveInit } from '../node/actors/archive/archiver.ts'
-import type { Frame } from '../node/actors/messages/frames.ts'
-import { Runtime, type RuntimeInit } from '../node/actors/runtime.ts'
+import type { ActorClasses } from '../node/api/actor.ts'
+import { type MeshHandle, type RequestType, requestType } from '../node/driver/mesh-handle.ts'
+import type { Frame } from '../node/kernel/messages/frames.ts'
 import {
   BLOCKS,
   DUE,
@@ -17,11 +17,11 @@ import {
   RANGE,
   SUMMARY,
   TRACES,
-} from '../node/actors/storage/inventory/journal-requests.ts'
-import { CONSUMERS_TYPE, DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE } from '../node/actors/type/reserved.ts'
-import type { ActorClasses } from '../node/api/actor.ts'
-import { type MeshHandle, type RequestType, requestType } from '../node/driver/mesh-handle.ts'
+} from '../node/kernel/storage/inventory/journal-requests.ts'
+import { CONSUMERS_TYPE, DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE } from '../node/kernel/type/reserved.ts'
+import type { ArchiveInit } from '../node/modules/past/archive/archiver.ts'
 import type { AlarmFailed, SendFailed } from '../node/ports/runtime-events.ts'
+import { Runtime, type RuntimeInit } from '../node/runtime.ts'
 import { SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
 import { seededRandom } from '../testnet/random.ts'
 import { Ledger, type Listed, WideLedger } from './ledger.ts'

@@ -6,10 +6,10 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { MEMBER } from '../node/actors/messages/member-requests.ts'
-import { restoreOne } from '../node/actors/test-support/restore-one.ts'
-import { RESTORE } from '../node/actors/type/reserved.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
+import { MEMBER } from '../node/kernel/messages/member-requests.ts'
+import { RESTORE } from '../node/kernel/type/reserved.ts'
+import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import { leave } from '../node/peer/leave.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import type { ActorMeshOptions } from './actor-mesh.ts'
@@ -280,8 +280,8 @@ describe.each<[string, ActorOptions]>([
     const file = join(folder, 'backup')
     for (const name of ['a', 'gone']) await call(name, 'arm', 'x', 3600_000)
     await remove('gone')
-    await withFiles(runtime.backups.write(file))
-    const restore = (name: string) => restoreOne(runtime.backups, 'Ledger', name, { source: file })
+    await withFiles(runtime.past.backups.write(file))
+    const restore = (name: string) => restoreOne(runtime.past.backups, 'Ledger', name, { source: file })
     expect(await code(withFiles(restore('gone')))).toBe('BAD_INPUT')
     for (const ms of [0, 3, 6, 10, 15, 100]) {
       await call('a', 'add', 'later')
@@ -305,7 +305,7 @@ describe.each<[string, ActorOptions]>([
     await mesh.clock.run(layout.resources ? 70_000 : 0)
     await withFiles(restore('a'))
     await mesh.clock.run(2000)
-    const { state } = await mesh.await(runtime.stateOf(at.key('a'), undefined))
+    const { state } = await mesh.await(runtime.past.stateOf(at.key('a'), undefined))
     expect(state).toMatchObject({ tokens: ['x', 'x.rung'] })
   })
 })

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import type { Answer } from '../node/actors/messages/frames.ts'
+import type { Answer } from '../node/kernel/messages/frames.ts'
 import type { ActorMesh, SentFrame } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
 

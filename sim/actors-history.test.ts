@@ -2,8 +2,8 @@
 
 import { expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { restoreOne } from '../node/actors/test-support/restore-one.ts'
 import type { ActorHistory } from '../node/api/history.ts'
+import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 
@@ -56,7 +56,7 @@ test('[exactly-once-in-state]: the host dies while it restores an earlier record
     }
     const outcome = await code(
       at.mesh.await(
-        restoreOne(at.runtimes.get(zero)!.backups, 'Ledger', 'a', { record: earlier.record }),
+        restoreOne(at.runtimes.get(zero)!.past.backups, 'Ledger', 'a', { record: earlier.record }),
         90_000,
       ),
     )
@@ -85,7 +85,7 @@ test.each([
     const spies = at
       .replicas('a')
       .map((peer) => vi.spyOn(at.mesh.peers.get(peer)!.store, 'prove').mockImplementation(prove))
-    const asked = () => at.runtimes.get(reader)!.stateOf(at.key('a'), record)
+    const asked = () => at.runtimes.get(reader)!.past.stateOf(at.key('a'), record)
     await expect(at.mesh.await(asked())).rejects.toMatchObject({
       name: 'MeshUnavailableError',
       code: 'MESH_UNAVAILABLE',
@@ -93,9 +93,9 @@ test.each([
     })
     for (const spy of spies) spy.mockRestore()
     expect((await at.mesh.await(asked())).state).toMatchObject({ tokens: ['a1'] })
-    expect(await code(at.mesh.await(restoreOne(at.runtimes.get(reader)!.backups, 'Ledger', 'a', {})))).toBe(
-      'BAD_INPUT',
-    )
+    expect(
+      await code(at.mesh.await(restoreOne(at.runtimes.get(reader)!.past.backups, 'Ledger', 'a', {}))),
+    ).toBe('BAD_INPUT')
   },
 )
 

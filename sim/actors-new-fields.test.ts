@@ -1,9 +1,9 @@
 // A release adds a field to the state of a class. Each way from a stored state to a method has to bring its initial value.
 
 import { expect, test } from 'vitest'
-import { restoreOne } from '../node/actors/test-support/restore-one.ts'
 import { Actor, type ActorClass } from '../node/api/actor.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
+import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import { meshOf } from './actor-stage.ts'
 import { WideLedger } from './ledger.ts'
 
@@ -75,7 +75,7 @@ test.each([LikedPost, IsolatedPost, MigratedPost, OwnPost].map((type) => [type.n
     const { at, from, runtime } = await released(type)
     const whole = { title: 'old', likes: 0 }
     expect(await at.call(from, 'a', 'all')).toEqual(whole)
-    await at.mesh.await(restoreOne(runtime.backups, 'Ledger', 'a', { record: 2 }))
+    await at.mesh.await(restoreOne(runtime.past.backups, 'Ledger', 'a', { record: 2 }))
     expect(await at.call(from, 'a', 'all')).toEqual(whole)
   },
 )
@@ -85,7 +85,7 @@ test('[keep-unknown-fields] a worker keeps them, too, and a restore replaces the
   await at.call(from, 'a', 'set', 'likes', 3)
   await at.call(from, 'a', 'replace', { title: 'new' })
   expect(await at.call(from, 'a', 'all')).toEqual({ title: 'new', likes: 3 })
-  await at.mesh.await(restoreOne(runtime.backups, 'Ledger', 'a', { record: 2 }))
+  await at.mesh.await(restoreOne(runtime.past.backups, 'Ledger', 'a', { record: 2 }))
   expect(await at.call(from, 'a', 'all')).toEqual({ title: 'old', likes: 0 })
 })
 
@@ -97,6 +97,6 @@ test('a field that a method has deleted or emptied stays so after a start and a 
   const { record } = (await at.mesh.await(ref.history())).records[0]!
   await at.mesh.await(runtime.restart('Ledger', 'a', { force: true }))
   expect(await at.call(from, 'a', 'all')).toStrictEqual({ title: undefined })
-  await at.mesh.await(restoreOne(runtime.backups, 'Ledger', 'a', { record }))
+  await at.mesh.await(restoreOne(runtime.past.backups, 'Ledger', 'a', { record }))
   expect(await at.call(from, 'a', 'all')).toStrictEqual({ title: undefined })
 })

@@ -2,8 +2,8 @@
 
 import { describe, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { LENGTH } from '../node/actors/storage/inventory/journal-requests.ts'
 import type { MeshError } from '../node/api/errors.ts'
+import { LENGTH } from '../node/kernel/storage/inventory/journal-requests.ts'
 import { meshOf } from './actor-stage.ts'
 
 async function withActor() {

@@ -2,9 +2,9 @@
 
 import { beforeEach, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { restoreOne } from '../node/actors/test-support/restore-one.ts'
 import { Actor, type ActorClass } from '../node/api/actor.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
+import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
 import { WideLedger } from './ledger.ts'
@@ -59,7 +59,7 @@ async function spoiled(token: string, type: ActorClass = Touchy, idleMs = 0) {
     from,
     runtime,
     ref,
-    restore: (record: number) => restoreOne(runtime.backups, 'Ledger', 'a', { record }),
+    restore: (record: number) => restoreOne(runtime.past.backups, 'Ledger', 'a', { record }),
     /** The admin call of a restore to record 2, sent at once. So it has a known place among the calls of `ref`. */
     replace: () =>
       runtime.import('Ledger', { name: 'a', version: 0, state: { tokens: ['good'] } }, { replace: true }),
@@ -76,7 +76,7 @@ test('an actor whose start throws can be looked at and restored, and then answer
   const waiting = at.send(from, 'a', 'all')
   await at.mesh.clock.run(20_000) // its pauses are long by now
   expect((await at.mesh.await(ref.history())).records.map(({ record }) => record)).toContain(2)
-  const seen = await at.mesh.await(runtime.stateOf(at.key('a'), undefined))
+  const seen = await at.mesh.await(runtime.past.stateOf(at.key('a'), undefined))
   expect(seen.state).toEqual({ tokens: ['good', 'throw'] })
   await at.mesh.await(restore(2))
   expect(await at.mesh.await(waiting, 500)).toEqual({ tokens: ['good'] })
@@ -137,8 +137,8 @@ test('a restore migrates the earlier state if the present one cannot be migrated
   at.send(from, 'a', 'all', [])
   await at.mesh.until('its start has failed', () => failures > 0)
   const runtime = at.runtimes.get(from)!
-  await at.mesh.await(restoreOne(runtime.backups, 'Ledger', 'a', { record: 2 }))
-  const { state } = await at.mesh.await(runtime.stateOf(at.key('a'), undefined))
+  await at.mesh.await(restoreOne(runtime.past.backups, 'Ledger', 'a', { record: 2 }))
+  const { state } = await at.mesh.await(runtime.past.stateOf(at.key('a'), undefined))
   expect(state).toEqual({ tokens: ['good', 'migrated'] })
   await at.mesh.await(runtime.restart('Ledger', 'a', { force: true }))
   expect(await at.tokens(from, 'a')).toEqual(['good', 'migrated'])

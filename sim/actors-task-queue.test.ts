@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import type { CallFrame } from '../node/actors/messages/frames.ts'
+import type { CallFrame } from '../node/kernel/messages/frames.ts'
 import type { ActorMesh, SentFrame } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
 import { Ledger as PlainLedger, WideLedger } from './ledger.ts'

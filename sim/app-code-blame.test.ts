@@ -2,10 +2,10 @@
 
 import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { restoreOne } from '../node/actors/test-support/restore-one.ts'
 import { Actor } from '../node/api/actor.ts'
 import type { Consumer } from '../node/api/consumers.ts'
 import { index } from '../node/api/indexes.ts'
+import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
 
@@ -85,7 +85,7 @@ test('[culprit-ends-one-host]: a restore is refused by the next host, where its 
   reaper.at = at
   await at.call(at.head, 'a', 'write', 'deadly')
   const caller = at.others(at.owner('a'))[0]!
-  const { backups } = at.runtimes.get(caller)!
+  const { backups } = at.runtimes.get(caller)!.past
   await at.call(caller, 'a', 'write', 'harmless')
   await at.mesh.clock.run(2000)
   reaper.isArmed = true

@@ -8,13 +8,13 @@ import { PATIENCE_MS } from '../checkpoint/archive/requests.ts'
 import { Timelines } from '../checkpoint/archive/timelines.ts'
 import { stampOf } from '../checkpoint/records/records.ts'
 import type { PeerId } from '../mesh/ids.ts'
-import { ArchiveReader, reachOf } from '../node/actors/archive/archive-reader.ts'
-import type { ArchiveInit } from '../node/actors/archive/archiver.ts'
-import { asFounder, LEASE_MS, Lease } from '../node/actors/archive/lease.ts'
-import { lengthOf } from '../node/actors/archive/moment.ts'
-import { verifyObjects } from '../node/actors/archive/verification.ts'
-import { newestIn, type PlacedBlock } from '../node/actors/backup/backed-up-actors.ts'
-import { restoreOne } from '../node/actors/test-support/restore-one.ts'
+import { ArchiveReader, reachOf } from '../node/modules/past/archive/archive-reader.ts'
+import type { ArchiveInit } from '../node/modules/past/archive/archiver.ts'
+import { asFounder, LEASE_MS, Lease } from '../node/modules/past/archive/lease.ts'
+import { lengthOf } from '../node/modules/past/archive/moment.ts'
+import { verifyObjects } from '../node/modules/past/archive/verification.ts'
+import { newestIn, type PlacedBlock } from '../node/modules/past/backup/backed-up-actors.ts'
+import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import { ArchiveWarnings } from '../node/ops/observe/archive-warnings.ts'
 import { LastingWarnings, type Warning } from '../node/ops/observe/lasting-warnings.ts'
 import { Readiness } from '../node/ops/observe/readiness.ts'
@@ -31,7 +31,7 @@ async function archivedMesh(peers: number, options: ActorMeshOptions = {}, reten
   const objects = new MemoryObjects()
   const at = await meshOf(peers, { ...options, archive: { objects, retentionMs } })
   const now = (): number => Math.floor(EPOCH + at.mesh.clock.now)
-  const status = () => at.runtimes.get(at.others()[0]!)!.archiver.status!
+  const status = () => at.runtimes.get(at.others()[0]!)!.past.archiver.status!
   return {
     at,
     objects,
@@ -158,7 +158,9 @@ test.each([1, 3])(
     await deploy(at)
     times.push(...(await write(mesh, 'deployed', 30)))
     await at.mesh.clock.run(3000)
-    for (const { archiver } of at.runtimes.values())
+    for (const {
+      past: { archiver },
+    } of at.runtimes.values())
       expect(archiver.status!.problem).toContain('does not answer')
     objects.isAway = false
     // It fails again half-way, and another process goes on.
@@ -215,7 +217,7 @@ test('a history reaches into the archive on any peer, and does without it while 
   const { missing, unreadable } = await at.mesh.await(ledgerAt(at.ids[1]!).history({ limit: 1000 }))
   expect([missing.length, unreadable]).toEqual([1, [expect.stringContaining('may be in the archive')]])
   objects.isAway = false
-  await at.mesh.await(restoreOne(at.runtimes.get(at.ids[1]!)!.backups, 'Ledger', 'a', { record: 3 }))
+  await at.mesh.await(restoreOne(at.runtimes.get(at.ids[1]!)!.past.backups, 'Ledger', 'a', { record: 3 }))
   expect(await at.tokens(at.ids[1]!, 'a')).toEqual(['old0', 'old1'])
 })
 
@@ -331,7 +333,7 @@ test('[one-manifest-per-number]: an archiver that was frozen in a round finds th
   await at.call(at.ids[1]!, 'a', 'add', 'second')
   await at.mesh.until(
     'another one archives',
-    () => at.runtimes.get(at.ids[1]!)!.archiver.status!.archiver !== zero,
+    () => at.runtimes.get(at.ids[1]!)!.past.archiver.status!.archiver !== zero,
   )
   at.mesh.thaw(zero)
   thawed.resolve()
@@ -360,7 +362,7 @@ test('a long run keeps two bases, and a damaged one leaves the moments of the ot
   const { at, objects } = mesh
   for (let n = 0; n < 530; n++) {
     await at.call(at.ids[0]!, 'a', 'add', `${n}`)
-    await at.mesh.await(at.runtimes.get(at.ids[0]!)!.archiver.flush())
+    await at.mesh.await(at.runtimes.get(at.ids[0]!)!.past.archiver.flush())
   }
   const manifests = (await objects.list('1/manifests/')).map(({ name }) => name)
   expect(manifests[0]).toBe('1/manifests/0000000257')
@@ -381,7 +383,7 @@ function watchWarnings(at: ActorMesh) {
   const look = (): void => {
     const { now } = at.mesh.clock
     for (const { id, driver } of at.live) {
-      const { archiver } = at.runtimes.get(id)!
+      const { archiver } = at.runtimes.get(id)!.past
       if (!watchers.has(archiver))
         watchers.set(archiver, [new ArchiveWarnings(driver, archiver), new LastingWarnings()])
       const [warnings, lasting] = watchers.get(archiver)!
@@ -501,7 +503,7 @@ test('[writer-ends-with-boot]: an archiver that was frozen for long does not wri
   await at.recovered(at.boot(zero))
   for (let n = 0; n < 520; n++) {
     await at.mesh.await(at.runtimes.get(one)!.kv.put('n', n))
-    await at.mesh.await(at.runtimes.get(one)!.archiver.flush())
+    await at.mesh.await(at.runtimes.get(one)!.past.archiver.flush())
   }
   const boot = at.boot(zero)
   at.mesh.thaw(zero)
@@ -527,7 +529,7 @@ test('a copy of one disk that is rescued elsewhere adds nothing to the timeline 
   await mesh.caughtUp()
   expect(await namesInFirst()).toEqual(before)
   expect((await restored(at, await mesh.open(), undefined, 'a')).tokens).toEqual([['origin0', 'rescued0']])
-  const earlier = (await at.runtimes.get(zero)!.archiver.open(time))!
+  const earlier = (await at.runtimes.get(zero)!.past.archiver.open(time))!
   expect((await restored(at, earlier, time, 'a')).tokens).toEqual([['origin0']])
 })
 
@@ -634,7 +636,7 @@ test.each(['kill', 'freeze'] as const)(
     resume()
     await at.mesh.clock.run(15_000)
     await at.call(zero, 'a', 'add', 'after')
-    await at.mesh.await(at.runtimes.get(zero)!.archiver.flush())
+    await at.mesh.await(at.runtimes.get(zero)!.past.archiver.flush())
     const time = now()
     const lacking = await newest()
     const a = ['a', 'held', 'tail.sent', 'after']
@@ -661,7 +663,7 @@ test.each(['kill', 'freeze'] as const)(
 
 test('[moment-names-lacks]: after the loss is accepted, earlier moments still name it, and the last whole one brings the actors back', async () => {
   const { at, zero, two, now, caughtUp, newest } = await meshWithCache()
-  const { backups } = at.runtimes.get(zero)!
+  const { backups } = at.runtimes.get(zero)!.past
   const boot = at.boot(two)
   at.mesh.wipe(two)
   await at.mesh.clock.run(20_000)
@@ -683,9 +685,9 @@ test('[moment-names-lacks]: after the loss is accepted, earlier moments still na
 
 test('[moment-names-lacks]: a first upload, a backup and a restore of other actors pass ended journals that are out of reach', async () => {
   const { at, objects, zero, two, now, caughtUp, newest } = await meshWithCache()
-  const { backups } = at.runtimes.get(zero)!
+  const { backups } = at.runtimes.get(zero)!.past
   const before = now()
-  await at.mesh.await(at.runtimes.get(zero)!.archiver.flush())
+  await at.mesh.await(at.runtimes.get(zero)!.past.archiver.flush())
   const { driver } = at.mesh.peers.get(two)!
   for (const { key } of at.journals('wide')) driver.roll(key)
   await at.mesh.until('a journal has ended', () => at.entry('wide')!.segments.length > 0)
@@ -781,7 +783,7 @@ test('[founder-holds-lease]: one of two founders follows an orderly stop at once
   const failing = code(founder(at, objects, 'failing', () => Promise.reject('no room')))
   await write(mesh, 'last', 1)
   const runtime = at.runtimes.get(at.head)!
-  await at.mesh.await(runtime.finish('closing').then(() => runtime.archiver.finish()))
+  await at.mesh.await(runtime.finish('closing').then(() => runtime.past.archiver.finish()))
   expect(await at.mesh.await(failing, 1000)).toBe('no room')
   const slowly = () => new Promise<void>((resolve) => at.mesh.clock.set(3 * LEASE_MS, resolve))
   at.mesh.kill(at.head)
@@ -840,7 +842,7 @@ test.each([1, 3])(
     await at.mesh.clock.run(2000)
     await expectRefusals()
     objects.isAway = false
-    await at.mesh.await(runtime().archiver.takeOver())
+    await at.mesh.await(runtime().past.archiver.takeOver())
     await at.mesh.clock.run(6000)
     await write(mesh, 'again', 1)
     await mesh.caughtUp()
@@ -890,7 +892,7 @@ test.each(['refuses', 'hangs'])(
     await at.mesh.clock.run(60_000)
     expect(remove).toHaveBeenCalled()
     await write(mesh, 'new', 1)
-    await at.mesh.await(at.runtimes.get(at.head)!.archiver.flush())
+    await at.mesh.await(at.runtimes.get(at.head)!.past.archiver.flush())
     expect((await restored(at, await mesh.open(), undefined, 'a')).tokens[0]).toHaveLength(31)
     expect([...shown]).toEqual(how === 'hangs' ? [] : ['ARCHIVE_NOT_CLEANED'])
     remove.mockRestore()
@@ -913,7 +915,7 @@ test('[retention-belongs-to-archive]: the longest option of any peer stays, and 
   const at = await meshOf(3, options)
   const now = (): number => Math.floor(EPOCH + at.mesh.clock.now)
   const last = at.ids[2]!
-  const shorten = () => at.mesh.await(at.runtimes.get(last)!.archiver.setRetention(20_000 / DAY_MS))
+  const shorten = () => at.mesh.await(at.runtimes.get(last)!.past.archiver.setRetention(20_000 / DAY_MS))
   options.archive = { objects, retentionMs: 30 * DAY_MS }
   await deploy(at, [last])
   await at.mesh.clock.run(5000)
@@ -978,7 +980,7 @@ test.each([
   await mesh.caughtUp()
   spoil(objects, names, Uint8Array.of(1))
   objects.remove = () => Promise.reject(new Error('it is locked'))
-  await at.mesh.await(at.runtimes.get(at.head)!.archiver.verify())
+  await at.mesh.await(at.runtimes.get(at.head)!.past.archiver.verify())
   await mesh.caughtUp()
   expect(status().problem).toBeUndefined()
   expect((await restored(at, await mesh.open(), undefined, 'a')).tokens[0]).toHaveLength(2)
@@ -995,7 +997,7 @@ test.each([
   const before = [...objects.objects.keys()]
   const at = await meshOf(1, { seed: 2, archive: { objects } })
   await at.mesh.clock.run(120_000)
-  expect(at.runtimes.get(at.head)!.archiver.status!.problem).toContain(why)
+  expect(at.runtimes.get(at.head)!.past.archiver.status!.problem).toContain(why)
   expect([...objects.objects.keys()]).toEqual(before)
 })
 
@@ -1017,7 +1019,7 @@ test('[damage-ends-timeline]: a successor goes on after nothing but damage to it
   const objects = new MemoryObjects()
   await new Timelines(objects, undefined).begin([], { meshId: 'former', at: EPOCH })
   const at = await meshOf(1, { archive: { objects } })
-  const archiver = () => at.runtimes.get(at.head)!.archiver
+  const archiver = () => at.runtimes.get(at.head)!.past.archiver
   await at.mesh.await(archiver().takeOver())
   await at.mesh.clock.run(5000)
   expect(archiver().status).toMatchObject({ timeline: 2, problem: undefined })

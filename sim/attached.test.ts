@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { bootId } from '../mesh/ids.ts'
-import { forwarding } from '../node/actors/call/forwarded.ts'
+import { forwarding } from '../node/kernel/call/forwarded.ts'
 import { meshOf } from './actor-stage.ts'
 import type { Listed } from './ledger.ts'
 

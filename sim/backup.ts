@@ -1,9 +1,9 @@
 // A backup in the simulator: its moment, and its blocks straight from the disks.
 
 import type { LogKey } from '../mesh/ids.ts'
-import { lengthOf, type Moment } from '../node/actors/archive/moment.ts'
-import { BackupFilter } from '../node/actors/backup/backup-filter.ts'
-import type { Runtime } from '../node/actors/runtime.ts'
+import { lengthOf, type Moment } from '../node/modules/past/archive/moment.ts'
+import { BackupFilter } from '../node/modules/past/backup/backup-filter.ts'
+import type { Runtime } from '../node/runtime.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 
 export interface SimBackup extends Moment {
@@ -12,7 +12,7 @@ export interface SimBackup extends Moment {
 
 export const takeBackup = (
   { disks }: Pick<ActorMesh['mesh'], 'disks'>,
-  { backups }: Runtime,
+  { past: { backups } }: Runtime,
 ): Promise<SimBackup> =>
   backups.withMoment(async (moment) => {
     const filter = new BackupFilter(moment.registry, moment.at)

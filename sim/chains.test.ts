@@ -5,8 +5,8 @@ import { readHeader } from '../checkpoint/records/records.ts'
 import type { LogKey } from '../mesh/ids.ts'
 import { giveUp, settleRecovery } from '../mesh/registry/recover.ts'
 import type { RegistryTable } from '../mesh/registry/state.ts'
-import { restoreOne } from '../node/actors/test-support/restore-one.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
+import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 import { Ledger, WideLedger } from './ledger.ts'
@@ -220,7 +220,7 @@ describe.each([
     const { records } = await at.mesh.await(ref.history())
     const [z, y] = records.filter(({ method, restorable }) => method === 'add' && restorable)
     for (const [n, { record }] of [y!, z!].entries()) {
-      await at.mesh.await(restoreOne(runtimeOf(at).backups, 'Ledger', 'a', { record }))
+      await at.mesh.await(restoreOne(runtimeOf(at).past.backups, 'Ledger', 'a', { record }))
       expect((await at.tokens(at.head, 'a')).slice(1)).toEqual(['x', 'y', 'z'].slice(0, n + 2))
     }
   })

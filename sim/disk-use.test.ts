@@ -3,8 +3,8 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { MeshSettings } from '../mesh/settings.ts'
-import { Runtime } from '../node/actors/runtime.ts'
 import { Actor } from '../node/api/actor.ts'
+import { Runtime } from '../node/runtime.ts'
 import { SimMesh } from '../testnet/in-process/mesh.ts'
 import { stage, threeCopies } from './stage.ts'
 

@@ -2,9 +2,9 @@
 
 import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { type InternalOptions, SESSION } from '../node/actors/call/internal-options.ts'
-import { restoreOne } from '../node/actors/test-support/restore-one.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
+import { type InternalOptions, SESSION } from '../node/kernel/call/internal-options.ts'
+import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import type { SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { around, cutPairs } from './cuts.ts'
@@ -416,7 +416,7 @@ describe('a key', () => {
       () => at.mesh.clock.run(5000),
       () => at.move('a', target),
       () => at.mesh.kill(target),
-      () => at.mesh.await(restoreOne(at.runtimes.get(other)!.backups, 'Ledger', 'a', { record })),
+      () => at.mesh.await(restoreOne(at.runtimes.get(other)!.past.backups, 'Ledger', 'a', { record })),
     ]) {
       await happen()
       expect([await call(other, KEY, 'put', 'x'), await call(other, inSession(1), 'put', 'y')]).toEqual([

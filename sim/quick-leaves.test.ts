@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { BLOCKS } from '../node/actors/storage/inventory/journal-requests.ts'
+import { BLOCKS } from '../node/kernel/storage/inventory/journal-requests.ts'
 import { leave } from '../node/peer/leave.ts'
 import { sleep } from '../node/ports/timing.ts'
 import type { ActorMesh } from './actor-mesh.ts'

@@ -2,9 +2,9 @@
 
 import { randomBytes } from 'node:crypto'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import type { Runtime } from '../node/actors/runtime.ts'
 import { Actor } from '../node/api/actor.ts'
 import type { RestoredActors } from '../node/api/restoring.ts'
+import type { Runtime } from '../node/runtime.ts'
 import { EPOCH, nameOf } from '../testnet/in-process/mesh.ts'
 import { seededRandom } from '../testnet/random.ts'
 import { AppRun, pick, STOPS } from './app-run.ts'
@@ -99,14 +99,14 @@ class Bank extends AppRun {
   }
 
   restore(at: number, type = 'Purse', name?: string): Promise<RestoredActors> {
-    return this.mesh.await(this.#runtime.backups.restoreActors(type, { at, ...(name && { name }) }))
+    return this.mesh.await(this.#runtime.past.backups.restoreActors(type, { at, ...(name && { name }) }))
   }
 
   /** Kills the restoring peer after its first write. */
   async restoreHalf(at: number): Promise<void> {
     const begun = Promise.withResolvers<void>()
     const onProgress = ({ written }: { written: number }) => void (written > 0 && begun.resolve())
-    this.#runtime.backups.restoreActors('Purse', { at, onProgress }).catch(() => {})
+    this.#runtime.past.backups.restoreActors('Purse', { at, onProgress }).catch(() => {})
     await this.mesh.await(begun.promise)
     await this.mesh.await(this.stop('crash', this.peers[0]!))
     await this.mesh.clock.run(10_000)
@@ -127,7 +127,8 @@ class Bank extends AppRun {
     const answers = await Promise.all(get.mock.results.map(({ value }) => value))
     get.mockRestore()
     return (
-      answers.reduce((sum, bytes) => sum + (bytes?.length ?? 0), 0) / this.#runtime.archiver.status!.bytes
+      answers.reduce((sum, bytes) => sum + (bytes?.length ?? 0), 0) /
+      this.#runtime.past.archiver.status!.bytes
     )
   }
 }

@@ -1,12 +1,12 @@
 // Worker threads in virtual time: the real worker side and the real messages, but in this thread. Each message takes a
 // moment, and a thread can be lost at any time, with all of its running work.
 
-import { toFrame } from '../node/actors/messages/remote-error.ts'
-import type { FromWorker, ToWorker } from '../node/actors/worker/messages.ts'
-import type { StartThread, Thread, ThreadInit } from '../node/actors/worker/thread.ts'
-import { WorkerSide } from '../node/actors/worker/worker-side.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import { outside } from '../node/api/running-call.ts'
+import { toFrame } from '../node/kernel/messages/remote-error.ts'
+import type { FromWorker, ToWorker } from '../node/modules/workers/messages.ts'
+import type { StartThread, Thread, ThreadInit } from '../node/modules/workers/thread.ts'
+import { WorkerSide } from '../node/modules/workers/worker-side.ts'
 import type { Clock } from '../node/ports/ports.ts'
 
 /** The isolation option of a class that runs in a simulated thread. */

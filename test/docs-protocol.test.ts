@@ -36,7 +36,7 @@ test('every command of the registry', () => {
 })
 
 test('every frame about calls', () => {
-  const source = ['node/actors/messages/frames.ts', 'node/actors/messages/cycle-frames.ts']
+  const source = ['node/kernel/messages/frames.ts', 'node/kernel/messages/cycle-frames.ts']
     .map(read)
     .join('\n')
   const frames = [...source.matchAll(/interface \w+[^{]*\{\n {2}readonly kind: '(\w+)'/g)]
@@ -61,7 +61,7 @@ const unionIn = (path: string, name: string): string =>
 
 test.each([
   ['handshake message', read('node/net/transport/handshake.ts'), /^ {2}(\w+): \{.*\},$/gm],
-  ['answer', unionIn('node/actors/messages/frames.ts', 'Answer'), KINDS],
+  ['answer', unionIn('node/kernel/messages/frames.ts', 'Answer'), KINDS],
   ['request', sourcesIn('node').join('\n'), /= requestType\(\s*'(\w+)'/g],
   ['task queue change', read('checkpoint/records/task-queue.ts'), /readonly \['(\w+)'/g],
 ])('the table of each %s', (title, source, pattern) => {

@@ -104,9 +104,9 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
   [
     'a room needs one that is built on it',
     checkRooms,
-    [at('node/actors/call/x.ts', "import type { A } from '../host/a.ts'")],
+    [at('node/kernel/call/x.ts', "import type { A } from '../host/a.ts'")],
   ],
-  ['a room needs the runtime above it', checkRooms, [at('node/actors/call/x.ts', "import '../refs.ts'")]],
+  ['a room needs the runtime above it', checkRooms, [at('node/kernel/call/x.ts', "import '../refs.ts'")]],
   ['a room that has no place', checkRooms, [at('node/new/x.ts', "import { a } from '../api/a.ts'")]],
   [
     'types in a circle',

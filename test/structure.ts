@@ -38,9 +38,11 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     scheduling: ['api'],
     driver: ['scheduling'],
     net: ['driver'],
-    actors: ['driver'],
-    web: ['actors', 'net'],
-    ops: ['actors', 'net'],
+    loader: ['api'],
+    kernel: ['driver', 'loader'],
+    modules: ['kernel'],
+    web: ['modules', 'net'],
+    ops: ['modules', 'net'],
     peer: ['ops'],
     attach: ['peer', 'web'],
     adapters: ['attach'],
@@ -49,41 +51,38 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
   'node/web': { http: [], client: ['http'], react: ['client'] },
   'node/ops': { observe: [], metrics: ['observe'], otel: ['metrics'], control: [], dash: ['control'] },
   'node/peer': { platform: [], directory: [] },
-  'node/actors': {
-    loader: [],
-    type: ['loader'],
-    messages: ['loader'],
+  'node/kernel': {
+    type: [],
+    messages: [],
     storage: ['type', 'messages'],
     call: ['type', 'messages'],
-    execute: ['call'],
-    watch: ['execute'],
-    kv: ['call'],
-    worker: ['watch', 'kv'],
+    draft: ['call'],
+    execute: ['draft'],
     'task-queue': ['call', 'storage'],
-    workflow: ['task-queue', 'execute'],
     transaction: ['call'],
-    activation: ['workflow', 'watch', 'transaction'],
+    activation: ['execute', 'task-queue', 'transaction'],
     host: ['activation'],
-    query: ['host'],
-    system: ['query', 'kv'],
-    consumer: ['query', 'system'],
-    admin: ['system'],
-    archive: ['host'],
-    backup: ['admin', 'archive'],
-    check: ['backup', 'consumer', 'kv'],
+    admin: ['host'],
   },
-  'node/actors/storage': {
-    inventory: [],
+  'node/kernel/storage': { inventory: [], read: ['inventory'], write: ['read'], compaction: ['write'] },
+  'node/modules': {
     past: [],
-    read: ['inventory', 'past'],
-    write: ['read'],
-    compaction: ['write'],
-    erasure: ['compaction'],
+    watches: [],
+    kv: [],
+    jobs: [],
+    rechecks: [],
+    queries: ['past', 'watches'],
+    workflows: ['watches', 'kv'],
+    consumers: ['queries'],
+    erasure: ['queries', 'kv'],
+    workers: ['queries', 'workflows'],
+    'release-check': ['consumers', 'jobs', 'kv'],
   },
+  'node/modules/past': { history: [], archive: ['history'], backup: ['archive'] },
 }
 
 /** No subfolder may import the files directly in these folders. Elsewhere, such files include shared ones: IDs, ports. */
-const BUILT_ON_ROOMS: readonly string[] = ['node/actors', 'node/peer']
+const BUILT_ON_ROOMS: readonly string[] = ['node/kernel', 'node/peer']
 
 /** Packages that must stay easy to replace, with the number of files that may import them. */
 const CONFINED: readonly { readonly packages: readonly string[]; readonly files: number }[] = [
@@ -276,8 +275,8 @@ const INSPECTING: readonly (readonly [RegExp, string, readonly string[]])[] = [
       'cli/helpers/errors.ts',
       'cli/helpers/testnet-errors.ts',
       'cli/main.ts',
-      'node/actors/call/client.ts',
-      'node/actors/type/actors-module.ts',
+      'node/kernel/call/client.ts',
+      'node/kernel/type/actors-module.ts',
       'node/api/errors.ts',
       'node/ops/control/wire.ts',
       'node/ops/observe/printable.ts',
@@ -351,6 +350,7 @@ const needsOf = ({ path, text }: SourceFile): readonly string[] =>
     ? importsOf(text)
         .filter((specifier) => !isPackage(specifier))
         .map((specifier) => resolveImport(path, specifier))
+        .filter((target) => !(path.startsWith('node/kernel/') && target.startsWith('node/modules/')))
     : []
 
 /** A subfolder, and all others that it needs, directly or not. */

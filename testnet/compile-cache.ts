@@ -4,8 +4,8 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { cacheFolderFor } from '../node/actors/loader/paths.ts'
 import { entryUrl } from '../node/entries.ts'
+import { cacheFolderFor } from '../node/loader/paths.ts'
 
 /** The value of NODE_COMPILE_CACHE for a peer. Undefined if there is no safe place. */
 export function compileCache(): string | undefined {

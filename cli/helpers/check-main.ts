@@ -2,10 +2,10 @@
 
 import { once } from 'node:events'
 import { parentPort, workerData } from 'node:worker_threads'
-import { actorsIn } from '../../node/actors/backup/backed-up-actors.ts'
-import { Release } from '../../node/actors/check/release.ts'
-import { KV_TYPE } from '../../node/actors/type/reserved.ts'
 import { CLOSE_SERVICES_MS } from '../../node/api/services.ts'
+import { KV_TYPE } from '../../node/kernel/type/reserved.ts'
+import { actorsIn } from '../../node/modules/past/backup/backed-up-actors.ts'
+import { Release } from '../../node/modules/release-check/release.ts'
 import { errorToWire } from '../../node/ops/control/wire.ts'
 import { realClock } from '../../node/ports/real-world.ts'
 import { within } from '../../node/ports/timing.ts'

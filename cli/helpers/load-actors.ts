@@ -3,8 +3,8 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { type App, importApp, whyNotImported } from '../../node/actors/type/actors-module.ts'
 import { BadInputError } from '../../node/api/errors.ts'
+import { type App, importApp, whyNotImported } from '../../node/kernel/type/actors-module.ts'
 import { ActorsModuleError } from './errors.ts'
 
 /** Resolves with an app that has at least one class. Rejects with ActorsModuleError, which begins with `flag`. */

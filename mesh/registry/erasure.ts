@@ -4,7 +4,7 @@
 // 2. `inspected`: one peer goes through the older journals, and condemns those with erased data. Their shards' owners compact
 //    them. For shards without an owner, that peer does it, with `lend` and `copied`.
 // 3. `compacted`: the head begins new terms, until replicas retire the registry's log, too.
-// 4. `purged`: each peer has rewritten the files that had the retired logs (node/actors/storage/erasure/eraser.ts).
+// 4. `purged`: each peer has rewritten the files that had the retired logs (node/modules/erasure/eraser.ts).
 //
 // - [deletion-is-reported] The head begins an erasure only if one is needed, so a mesh at rest writes nothing. A host reports
 //   its deletions with `erasable` before it hands a shard over. A host that is lost is assumed to have made some.

@@ -1,12 +1,12 @@
 // A peer with its gateway, whose app can be replaced (ADR 0064). The peer then leaves, and starts again on its directory.
 // So an edit takes the path of every deployment, and needs no rules of its own.
 
-import type { App } from '../actors/type/actors-module.ts'
-import { rememberNames } from '../actors/type/modules.ts'
 import { CLOSE } from '../api/close.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
 import type { ServicesOption } from '../api/services.ts'
 import type { ReloadableNode } from '../attach/process-node.ts'
+import type { App } from '../kernel/type/actors-module.ts'
+import { rememberNames } from '../kernel/type/modules.ts'
 import { createNode } from '../on-demand.ts'
 import { type Gateway, gatewayOver } from '../web/http/gateway.ts'
 import { Guard } from '../web/http/guard.ts'

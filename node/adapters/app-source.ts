@@ -4,8 +4,8 @@ import { existsSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { type App, importApp, whyNotImported } from '../actors/type/actors-module.ts'
 import { BadInputError } from '../api/errors.ts'
+import { type App, importApp, whyNotImported } from '../kernel/type/actors-module.ts'
 import type { AppPeer } from './app-peer.ts'
 
 /** Polling also works with editors that replace a file, and in containers with a mounted folder. */

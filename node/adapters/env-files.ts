@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseEnv } from 'node:util'
 import { expand } from 'dotenv-expand'
-import { isFile } from '../actors/loader/paths.ts'
+import { isFile } from '../loader/paths.ts'
 
 /** What the last call has set. Vite restarts in its process when a file is edited. */
 let loaded: readonly string[] = []

@@ -2,11 +2,11 @@
 
 import type { Server } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { App } from '../actors/type/actors-module.ts'
-import { rememberNames } from '../actors/type/modules.ts'
 import { definitionOf, type MeshDefinition } from '../api/definition.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
+import type { App } from '../kernel/type/actors-module.ts'
+import { rememberNames } from '../kernel/type/modules.ts'
 import { handOver } from '../ops/control/hand-over.ts'
 import { exitNow } from '../peer/platform/exit.ts'
 import type { ExposedActors, ExposedLists } from '../web/http/expose.ts'

@@ -6,7 +6,7 @@
 import '#node-version'
 
 import { isMainThread } from 'node:worker_threads'
-import { loadProgramAsApp } from '../actors/loader/import-module.ts'
+import { loadProgramAsApp } from '../loader/import-module.ts'
 import { loadEnvFiles } from './env-files.ts'
 
 // The thread of an actor inherits the flag, but loads its app by itself.

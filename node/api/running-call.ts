@@ -1,4 +1,4 @@
-// The parts of the runtime that the public class uses: the running call. The runtime's side is CallScope (actors/call/scope.ts).
+// The parts of the runtime that the public class uses: the running call. The runtime's side is CallScope (kernel/call/scope.ts).
 
 import { AsyncLocalStorage, AsyncResource, executionAsyncId, executionAsyncResource } from 'node:async_hooks'
 import { types } from 'node:util'
@@ -65,7 +65,7 @@ export interface RunningCall extends Attribution {
   alarms(): readonly ScheduledCall[]
 }
 
-/** Code of the app that runs outside of any call, such as a constructor or a consumer (actors/call/app-code.ts). */
+/** Code of the app that runs outside of any call, such as a constructor or a consumer (kernel/call/app-code.ts). */
 export interface Beside extends Attribution {
   readonly open: false
   /** True until that code has returned. */
@@ -81,7 +81,7 @@ export function runningCall(): RunningCall | undefined {
   return call?.open ? call : undefined
 }
 
-/** The key of a method of every actor's context, which finds the call of its object (actors/execute/open-calls.ts). */
+/** The key of a method of every actor's context, which finds the call of its object (kernel/execute/open-calls.ts). */
 export const OWN_CALL = Symbol('own call')
 
 export type Owner = { readonly context: object }

@@ -6,8 +6,8 @@
 import type { Duplex } from 'node:stream'
 import { decodeUser, encode } from '../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
-import { type ErrorFrame, fromFrame, toFrame } from '../actors/messages/remote-error.ts'
 import { outside } from '../api/running-call.ts'
+import { type ErrorFrame, fromFrame, toFrame } from '../kernel/messages/remote-error.ts'
 
 /** Answers a question that the handler of a request asks back. */
 export type Back<Question = never> = (question: Question, signal?: AbortSignal) => unknown

@@ -10,13 +10,6 @@
 // - [forwarded-keeps-order] Each holder gets the open calls in the order in which the app has made them.
 
 import type { ActorKey, BootId } from '../../mesh/ids.ts'
-import { tooManyCalls } from '../actors/call/call-errors.ts'
-import { type CallIdentity, CallNumbers } from '../actors/call/call-numbers.ts'
-import { timeoutOf } from '../actors/call/client.ts'
-import { type InternalOptions, ON_COST, SESSION } from '../actors/call/internal-options.ts'
-import { DEFAULT_TIMEOUT_MS } from '../actors/call/long-calls.ts'
-import { REFUSAL_PAUSE_MS } from '../actors/call/outage.ts'
-import { LIVE_MS } from '../actors/watch/subscription.ts'
 import {
   ActorUnavailableError,
   CallCancelledError,
@@ -25,6 +18,13 @@ import {
   MeshError,
   MeshUnavailableError,
 } from '../api/errors.ts'
+import { tooManyCalls } from '../kernel/call/call-errors.ts'
+import { type CallIdentity, CallNumbers } from '../kernel/call/call-numbers.ts'
+import { timeoutOf } from '../kernel/call/client.ts'
+import { type InternalOptions, ON_COST, SESSION } from '../kernel/call/internal-options.ts'
+import { DEFAULT_TIMEOUT_MS } from '../kernel/call/long-calls.ts'
+import { REFUSAL_PAUSE_MS } from '../kernel/call/outage.ts'
+import { LIVE_MS } from '../modules/watches/subscription.ts'
 import { realClock } from '../ports/real-world.ts'
 import { NO_LIMIT_MS, sleep } from '../ports/timing.ts'
 import type { TraceHeaders } from '../ports/tracing.ts'

@@ -4,10 +4,11 @@
 import type { Duplex } from 'node:stream'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { peerOfBoot } from '../../mesh/ids.ts'
-import { fileOf } from '../actors/type/modules.ts'
 import type { Logger } from '../api/logger.ts'
 import type { NodeOptions, NodeStatus } from '../api/node.ts'
 import { MESH } from '../driver/mesh-handle.ts'
+import { fileOf } from '../kernel/type/modules.ts'
+import { runningRows } from '../modules/release-check/rows.ts'
 import { type ControlServer, serveNode } from '../ops/control/serve.ts'
 import type { DashServer } from '../ops/dash/serve-dash.ts'
 import type { Page } from '../ops/metrics/server.ts'
@@ -84,7 +85,9 @@ export class Holder {
     await this.#releases.read()
     this.#releases.meet(hello.candidate)
     const control = isControlled ? await import('../ops/control/server.ts') : undefined
-    const routes = control?.controlRoutes(peer, fileOf(options.actors ?? {}), peer.runtime.rowsIn)
+    const routes = control?.controlRoutes(peer, fileOf(options.actors ?? {}), (...backup) =>
+      runningRows(peer.runtime.parts, ...backup),
+    )
     try {
       this.#server = await serveNode(dataDir, routes, (socket) => this.#accept(socket))
     } catch (err) {

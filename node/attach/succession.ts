@@ -12,8 +12,8 @@ import { hash } from 'node:crypto'
 import { join } from 'node:path'
 import { list, object, text } from '../../checkpoint/shapes.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
-import { sourceDigestOf } from '../actors/type/actors-module.ts'
 import type { NodeOptions } from '../api/node.ts'
+import { sourceDigestOf } from '../kernel/type/actors-module.ts'
 import { readOrDiscard, writeCheckedFile } from '../net/transport/checked-file.ts'
 
 /** A process, as far as succession is concerned. */

@@ -7,15 +7,15 @@
 import { encode } from '../../checkpoint/records/codec.ts'
 import { VALUE } from '../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
-import { difference } from '../actors/execute/diff.ts'
-import type { Runtime } from '../actors/runtime.ts'
-import type { Following, Relay } from '../actors/watch/reader.ts'
-import { NOT_BEGUN } from '../actors/watch/subscription.ts'
-import { nextValue } from '../actors/watch/values.ts'
 import type { ActorClass } from '../api/actor.ts'
 import { outside } from '../api/running-call.ts'
 import type { WatchState } from '../api/watch.ts'
+import { difference } from '../kernel/draft/diff.ts'
+import type { Following, Relay } from '../modules/watches/reader.ts'
+import { NOT_BEGUN } from '../modules/watches/subscription.ts'
+import { nextValue } from '../modules/watches/values.ts'
 import type { Node } from '../peer/node.ts'
+import type { Runtime } from '../runtime.ts'
 import { type Asked, type Channel, ChannelClosed } from './channel.ts'
 import { type Forwarder, nodeClosed } from './forwarder.ts'
 import type { Queried, Requests, Source, WatchNews } from './protocol.ts'
@@ -52,8 +52,8 @@ function followAt(peer: Node, source: Source, { listener, relay, present }: Watc
   }
   const target = runtime.targetOf(source.target)
   return 'identity' in source
-    ? runtime.subscriptions.announce(target, source.identity, hear, () => present!()!)
-    : runtime.subscriptions.follow(
+    ? runtime.watches.subscriptions.announce(target, source.identity, hear, () => present!()!)
+    : runtime.watches.subscriptions.follow(
         target,
         runtime.client.queryOf(target, source.method, source.args),
         hear,

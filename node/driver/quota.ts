@@ -1,6 +1,6 @@
 // Whether the mesh's data may grow (docs/adr/0068). Each peer measures its own disk (../peer/directory/reserve.ts), and
 // gossips a shortage. Nothing is stored, so the state ends by itself, also when the full peer is stopped.
-// A mesh that has lost its archive to another one has no room at all (../actors/archive/ownership.ts).
+// A mesh that has lost its archive to another one has no room at all (../modules/past/archive/ownership.ts).
 //
 // - [one-full-disk-stops-growth] One full replica is enough. The others could commit without it, but it would fall behind
 //   for good, and the next loss would stop everything.

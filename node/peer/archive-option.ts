@@ -2,12 +2,12 @@
 
 import { isAbsolute, relative, resolve } from 'node:path'
 import type { Cipher } from '../../checkpoint/archive/cipher.ts'
-import { keyIn } from '../actors/archive/archive-key.ts'
-import { checkedAddress } from '../actors/archive/archive-reader.ts'
 import { type ArchiveOptions, retentionMsOf } from '../api/archive.ts'
 import { BadInputError } from '../api/errors.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
+import { keyIn } from '../modules/past/archive/archive-key.ts'
+import { checkedAddress } from '../modules/past/archive/archive-reader.ts'
 
 export interface CheckedArchive extends ArchiveOptions {
   readonly retentionMs: number | undefined

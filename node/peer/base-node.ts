@@ -2,12 +2,6 @@
 
 import { type MigrationStatus, migrationsIn } from '../../mesh/registry/migrations.ts'
 import type { Report } from '../../mesh/registry/types.ts'
-import { CULPRITS, type Culprits } from '../actors/activation/culprits.ts'
-import { deleteType } from '../actors/admin/lifecycle.ts'
-import { OF_NODE } from '../actors/call/scope.ts'
-import { indexThrough, kvThrough } from '../actors/call/through.ts'
-import { resumeMesh } from '../actors/task-queue/pause.ts'
-import { refuseReserved } from '../actors/type/reserved.ts'
 import type { ActorClass, AnyActor, AnyRef, DeactivateReason, RefOf, StateOf } from '../api/actor.ts'
 import type { ActorPage, ActorQuery } from '../api/actor-list.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
@@ -46,6 +40,12 @@ import type { GroupStatus } from '../api/status.ts'
 import type { TransactionOptions, TransactionWork } from '../api/transactions.ts'
 import type { WorkflowPage, WorkflowQuery } from '../api/workflow-types.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
+import { CULPRITS, type Culprits } from '../kernel/activation/culprits.ts'
+import { deleteType } from '../kernel/admin/lifecycle.ts'
+import { OF_NODE } from '../kernel/call/scope.ts'
+import { indexThrough, kvThrough } from '../kernel/call/through.ts'
+import { resumeMesh } from '../kernel/task-queue/pause.ts'
+import { refuseReserved } from '../kernel/type/reserved.ts'
 import { actorPage } from '../ops/observe/actor-pages.ts'
 import type { ActorView } from '../ops/observe/actor-view.ts'
 import { CopyProgress } from '../ops/observe/copy-progress.ts'
@@ -188,10 +188,10 @@ export abstract class BaseNode {
     return this.#parts.runtime.deadLetters.end('drop', ids)
   }
   workflows(query?: WorkflowQuery): Promise<WorkflowPage> {
-    return this.#parts.runtime.workflows.page(query)
+    return this.#parts.runtime.workflows.open.page(query)
   }
   terminateWorkflow(type: string | ActorClass, name: string, id: string): Promise<void> {
-    return this.#parts.runtime.terminateWorkflow(type, name, id)
+    return this.#parts.runtime.workflows.terminate(type, name, id)
   }
 
   jobs(): Promise<readonly JobStatus[]> {
@@ -216,7 +216,7 @@ export abstract class BaseNode {
   }
   async restoreActors(type: string | ActorClass, options: RestoreActorsOptions): Promise<RestoredActors> {
     const { runtime } = this.#parts
-    return runtime.backups.restoreActors(runtime.typeName(type), options)
+    return runtime.past.backups.restoreActors(runtime.typeName(type), options)
   }
   async restartActor(type: string | ActorClass, name: string, options: RestartOptions = {}): Promise<void> {
     checkNames(options, { force: true }, 'options')

@@ -11,10 +11,6 @@ import { RocksTable } from '../../checkpoint/store/rocks-table.ts'
 import { peerId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { CPU } from '../../mesh/resources.ts'
-import { Runtime } from '../actors/runtime.ts'
-import { checkLabels, checkResources } from '../actors/type/placement.ts'
-import { checkLastingNames } from '../actors/type/type-names.ts'
-import { threadsEnded } from '../actors/worker/thread.ts'
 import { CLOSE } from '../api/close.ts'
 import type { Audit } from '../api/membership.ts'
 import type { NodeOptions } from '../api/node.ts'
@@ -22,7 +18,10 @@ import type { Services } from '../api/services.ts'
 import { MeshDriver } from '../driver/driver.ts'
 import { live, majorityHasRoom } from '../driver/presence.ts'
 import { isHost } from '../driver/rights.ts'
+import { checkLabels, checkResources } from '../kernel/type/placement.ts'
+import { checkLastingNames } from '../kernel/type/type-names.ts'
 import { memoryBudget } from '../limits/memory-budget.ts'
+import { threadsEnded } from '../modules/workers/thread.ts'
 import { registryCodec } from '../net/transport/codec.ts'
 import { peerIdOf, startNetwork } from '../net/transport/index.ts'
 import { auditsOf } from '../net/trust/audit.ts'
@@ -53,6 +52,7 @@ import {
   realPause,
   realRandom,
 } from '../ports/real-world.ts'
+import { Runtime } from '../runtime.ts'
 import { archiveOf } from './archive-option.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
 import { defaultLog } from './default-log.ts'
@@ -308,7 +308,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
     }
     const startedAt = performance.now()
     const headChanges = new HeadChanges(driver)
-    const archiveWarnings = new ArchiveWarnings(driver, runtime.archiver)
+    const archiveWarnings = new ArchiveWarnings(driver, runtime.past.archiver)
     const bucketWarnings = objects?.probeConditions && new BucketWarnings(objects, archive!.cipher, name)
     const warnings = new Warnings({
       background: driver.background,
@@ -404,7 +404,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
         (bytes) => driver.retained.free(bytes),
       ),
     )
-    if (joining.kind === 'return') await runtime.archiver.checkLease()
+    if (joining.kind === 'return') await runtime.past.archiver.checkLease()
     await driver.start(network, description, runtime.capabilities)
     const over = new AbortController()
     const parts = { driver, logger, signal: over.signal }
@@ -425,7 +425,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
         archive: archive?.url,
         timeoutMs: options.joinTimeoutMs,
       })
-      if (restored) await firstMoment(runtime.archiver, logger, over.signal) // [restored-peer-awaits-moment]
+      if (restored) await firstMoment(runtime.past.archiver, logger, over.signal) // [restored-peer-awaits-moment]
     }
     const joined = joinMesh()
     const hasRestored = await Promise.race([founding, joined.then(() => founding), failed.promise])

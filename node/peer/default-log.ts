@@ -1,9 +1,9 @@
 // The log of an app without a `logger`: only warnings and errors, in words, on stderr.
 
 import { isError } from '../../checkpoint/realms.ts'
-import { withSourceLines } from '../actors/loader/source-lines.ts'
 import type { ActorError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
+import { withSourceLines } from '../loader/source-lines.ts'
 import { logText } from '../ops/observe/printable.ts'
 
 const MAX_CAUSES = 8

@@ -2,8 +2,8 @@
 // still a full member: its calls need its boot, and its actors may have nowhere to go. Then the protocol hands the
 // actors over (mesh/leaving.ts). All of it together takes at most `leaveTimeoutMs`.
 
-import type { Runtime } from '../actors/runtime.ts'
 import type { MeshDriver } from '../driver/driver.ts'
+import type { Runtime } from '../runtime.ts'
 
 /** Work that never ends leaves this share of the time to the hand-over, which usually needs less. */
 const HAND_OVER_SHARE = 0.2
@@ -13,8 +13,6 @@ export async function leave(driver: MeshDriver, runtime: Runtime): Promise<void>
   const began = driver.now
   void driver.announceStop() // at once, because a process manager may not wait for the end
   await runtime.finishCalls(leaveTimeoutMs * (1 - HAND_OVER_SHARE))
-  await runtime.queries.finish()
-  await runtime.archiver.flush() // If all peers stop, this is the last moment with a quorum.
   await driver.leave(driver.now - began)
   await runtime.finishMethods(began + leaveTimeoutMs - driver.now)
 }

@@ -4,7 +4,6 @@ import { resolve } from 'node:path'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
-import type { Runtime } from '../actors/runtime.ts'
 import type { DeactivateReason } from '../api/actor.ts'
 import type { ArchiveVerified } from '../api/archive.ts'
 import type {
@@ -39,6 +38,7 @@ import { missingLinksOf } from '../ops/observe/node-status.ts'
 import { Readiness } from '../ops/observe/readiness.ts'
 import type { Warnings } from '../ops/observe/warnings.ts'
 import { realClock } from '../ports/real-world.ts'
+import type { Runtime } from '../runtime.ts'
 import { onBlock } from '../scheduling/blocked-loop.ts'
 import { BaseNode, type BaseParts } from './base-node.ts'
 import type { DataDirectory } from './directory/data-directory.ts'
@@ -132,16 +132,16 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
   }
 
   async backup(file: string, options?: BackupOptions): Promise<BackupOutcome> {
-    return this.#parts.runtime.backups.write(resolve(file), options)
+    return this.#parts.runtime.past.backups.write(resolve(file), options)
   }
   verifyArchive(options: VerifyOptions = {}): Promise<ArchiveVerified> {
-    return this.#parts.runtime.archiver.verify(options.onProgress)
+    return this.#parts.runtime.past.archiver.verify(options.onProgress)
   }
   takeOverArchive(): Promise<void> {
-    return this.#parts.runtime.archiver.takeOver()
+    return this.#parts.runtime.past.archiver.takeOver()
   }
   setArchiveRetention(days: number): Promise<void> {
-    return this.#parts.runtime.archiver.setRetention(days)
+    return this.#parts.runtime.past.archiver.setRetention(days)
   }
   rescueRegistry({ acceptLoss }: { readonly acceptLoss: boolean }): Promise<RegistryRescue> {
     return rescueMesh(this.#parts.driver, acceptLoss)
@@ -198,8 +198,8 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
     this.#unwatchLoop()
     metrics.stop()
     await Promise.all([runtime.finish(reason), driver.announceStop()])
-    await runtime.archiver.finish()
-    const { address, newest, problem } = runtime.archiver.status ?? {}
+    await runtime.past.archiver.finish()
+    const { address, newest, problem } = runtime.past.archiver.status ?? {}
     if (problem !== undefined && newest !== undefined)
       driver.warning(
         'ARCHIVE_BEHIND',

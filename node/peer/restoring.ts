@@ -13,17 +13,22 @@ import { idOf, Timelines } from '../../checkpoint/archive/timelines.ts'
 import { lockDirectory } from '../../checkpoint/store/directory.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { JournalEntry } from '../../mesh/registry/types.ts'
-import { ArchiveReader, readSource, timeOption, Unrestorable } from '../actors/archive/archive-reader.ts'
-import { asFounder, type Claim } from '../actors/archive/lease.ts'
-import { lengthOf } from '../actors/archive/moment.ts'
-import type { Blocks } from '../actors/archive/terms.ts'
-import { verifyObjects } from '../actors/archive/verification.ts'
-import { foundRestoredMesh, type Restored } from '../actors/backup/restored-store.ts'
 import type { ArchiveAddress, ArchiveVerified } from '../api/archive.ts'
 import { BadInputError, DataDirectoryError } from '../api/errors.ts'
 import type { RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
 import { refuseOtherFormat } from '../driver/other-format.ts'
+import {
+  ArchiveReader,
+  readSource,
+  timeOption,
+  Unrestorable,
+} from '../modules/past/archive/archive-reader.ts'
+import { asFounder, type Claim } from '../modules/past/archive/lease.ts'
+import { lengthOf } from '../modules/past/archive/moment.ts'
+import type { Blocks } from '../modules/past/archive/terms.ts'
+import { verifyObjects } from '../modules/past/archive/verification.ts'
+import { foundRestoredMesh, type Restored } from '../modules/past/backup/restored-store.ts'
 import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../net/transport/index.ts'
 import { realClock, realRandom } from '../ports/real-world.ts'
 import { asRestore, hasBegun, openOwnStore, storeIn, tidyAfterRestore } from './directory/own-store.ts'

@@ -4,11 +4,11 @@ import { cp, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
-import { restoreOne } from '../actors/test-support/restore-one.ts'
 import { Actor } from '../api/actor.ts'
 import { CLOSE } from '../api/close.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
+import { restoreOne } from '../modules/past/backup/test-support/restore-one.ts'
 import { createNode } from '../on-demand.ts'
 
 class Account extends Actor<{ cents: number }> {

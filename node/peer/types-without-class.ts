@@ -3,7 +3,7 @@
 import { type PeerId, typeOfActor } from '../../mesh/ids.ts'
 import { livingIn } from '../../mesh/registry/shard-table.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
-import { isReserved } from '../actors/type/reserved.ts'
+import { isReserved } from '../kernel/type/reserved.ts'
 
 /** A text about them, or undefined if there are none. `own`: the types of this peer. Peers that are away count as well. */
 export function typesWithoutClass(

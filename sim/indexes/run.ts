@@ -2,10 +2,10 @@
 // rests. Indexes, their counts, stored states, watches and a reader of the feed are compared with what calls say.
 
 import { isDeepStrictEqual } from 'node:util'
-import { CLAIM } from '../../node/actors/messages/query-requests.ts'
-import type { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
 import { type CountsPage, type IndexRow, index, unique } from '../../node/api/indexes.ts'
+import { CLAIM } from '../../node/modules/queries/query-requests.ts'
+import type { Runtime } from '../../node/runtime.ts'
 import { nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { AppRun, pick, STOPS, unless } from '../app-run.ts'

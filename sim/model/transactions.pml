@@ -1,5 +1,5 @@
 /*
- * The commit of a transaction (node/actors/transaction/coordinator.ts), for the model checker Spin. A method at the primary
+ * The commit of a transaction (node/kernel/transaction/coordinator.ts), for the model checker Spin. A method at the primary
  * calls two participants. It writes the first, and writes or only reads the second. It has two attempts.
  *
  * A message is a bit that stays set once it is sent. So it can arrive at any later time, and any number of times. Nobody has

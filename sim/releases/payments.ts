@@ -1,11 +1,11 @@
 // The stored work of a generated release. A till orders a payment, and the bank books it some releases later. Each payment
 // is worth as many euros as its ID says, so any code that gets an amount can tell whether that is in its own unit.
 
-import { UnfitWork } from '../../node/actors/type/stored-work.ts'
 import { Actor, type ActorClass } from '../../node/api/actor.ts'
 import type { StoredWork } from '../../node/api/migrations.ts'
 import type { Schedule, ScheduledCall } from '../../node/api/schedule-types.ts'
 import type { Workflow } from '../../node/api/workflow-types.ts'
+import { UnfitWork } from '../../node/kernel/type/stored-work.ts'
 import type { Model } from './model.ts'
 import { type Release, unitAfter } from './release.ts'
 

@@ -4,9 +4,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import { actorKey, nameOfActor } from '../../mesh/ids.ts'
 import { quarantinedStarts } from '../../mesh/registry/poison-checks.ts'
-import type { Runtime } from '../../node/actors/runtime.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import type { IndexPage } from '../../node/api/indexes.ts'
+import type { Runtime } from '../../node/runtime.ts'
 import { nameOf } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { pick, unless } from '../app-run.ts'
@@ -370,7 +370,7 @@ class ReleasesRun extends Fleet {
     const { model } = this
     const release = this.#release
     const read = () =>
-      this.ask((runtime) => unless('NOT_FOUND', runtime.stateOf(actorKey('Account', name), undefined)))
+      this.ask((runtime) => unless('NOT_FOUND', runtime.past.stateOf(actorKey('Account', name), undefined)))
     let found = await read()
     for (; found?.doubts.length; found = await read()) await this.pause(200) // A copy may lack its newest records.
     const [state, wanted] = [found?.state as State | undefined, this.#stamps.get(name)]

@@ -6,9 +6,9 @@
 
 import { actorKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import { defaultMembershipSettings } from '../../mesh/membership/settings.ts'
-import { Runtime } from '../../node/actors/runtime.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import { leave } from '../../node/peer/leave.ts'
+import { Runtime } from '../../node/runtime.ts'
 import { NotInTime, nameOf, SimMesh, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { around, cutPairs } from '../cuts.ts'
 import { LedgerHistory } from '../history.ts'

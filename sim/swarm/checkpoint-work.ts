@@ -11,12 +11,12 @@
 
 import { actorKey } from '../../mesh/ids.ts'
 import { MOST_LOST } from '../../mesh/registry/poison-checks.ts'
-import type { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import type { Workflow } from '../../node/api/workflow-types.ts'
 import { sleep } from '../../node/ports/timing.ts'
+import type { Runtime } from '../../node/runtime.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { pick } from '../app-run.ts'
 import { SIM_ISOLATION } from '../sim-thread.ts'

@@ -3,11 +3,11 @@
 // the end all are repeated until they are answered. Then each token must be there once, where all its answers said.
 
 import { actorKey } from '../../mesh/ids.ts'
-import { SESSION } from '../../node/actors/call/internal-options.ts'
-import type { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
+import { SESSION } from '../../node/kernel/call/internal-options.ts'
 import { sleep } from '../../node/ports/timing.ts'
+import type { Runtime } from '../../node/runtime.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { lastCall } from './last-calls.ts'
 import type { Named } from './looking-back.ts'

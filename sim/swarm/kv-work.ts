@@ -3,11 +3,11 @@
 // counts as a read at an unknown time: it shows acknowledged values, and later operations must not see older ones.
 
 import { type ActorKey, actorKey } from '../../mesh/ids.ts'
-import { shardOf } from '../../node/actors/kv/limits.ts'
-import type { Runtime } from '../../node/actors/runtime.ts'
-import { KV_TYPE } from '../../node/actors/type/reserved.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import type { KeyValueStore, KvEntry } from '../../node/api/kv.ts'
+import { KV_TYPE } from '../../node/kernel/type/reserved.ts'
+import { shardOf } from '../../node/modules/kv/limits.ts'
+import type { Runtime } from '../../node/runtime.ts'
 import { checkList, type ListOperation } from '../../testnet/check/linearizability.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { lastCall } from './last-calls.ts'

@@ -2,9 +2,9 @@
 // records that it lacks.
 
 import type { ActorKey } from '../../mesh/ids.ts'
-import type { Runtime } from '../../node/actors/runtime.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import type { ActorHistory } from '../../node/api/history.ts'
+import type { Runtime } from '../../node/runtime.ts'
 import type { LedgerHistory } from '../history.ts'
 
 export interface Looker {

@@ -5,10 +5,10 @@
 // Each client also watches the actor, and is present there with the number of its rounds.
 
 import { actorKey } from '../../mesh/ids.ts'
-import type { Runtime } from '../../node/actors/runtime.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import type { Presence, Watch } from '../../node/api/watch.ts'
 import { sleep } from '../../node/ports/timing.ts'
+import type { Runtime } from '../../node/runtime.ts'
 import { checkList, type ListOperation } from '../../testnet/check/linearizability.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { changesOf, type Found, firstState, linesOf, NESTED_TYPE, nestedClasses } from '../nested.ts'

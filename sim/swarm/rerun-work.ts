@@ -6,10 +6,10 @@
 // - A job that makes the same calls in each run, or gives them keys, is never ambiguous.
 
 import { actorKey } from '../../mesh/ids.ts'
-import type { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import { sleep } from '../../node/ports/timing.ts'
+import type { Runtime } from '../../node/runtime.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { lastCall } from './last-calls.ts'
 import type { Named } from './looking-back.ts'

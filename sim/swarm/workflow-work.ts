@@ -3,12 +3,12 @@
 // service outside the mesh. In the end every workflow must have finished, with each of its effects once.
 
 import { actorKey } from '../../mesh/ids.ts'
-import type { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import type { Step, Workflow } from '../../node/api/workflow-types.ts'
 import { sleep } from '../../node/ports/timing.ts'
+import type { Runtime } from '../../node/runtime.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { SIM_ISOLATION } from '../sim-thread.ts'
 import { lastCall } from './last-calls.ts'

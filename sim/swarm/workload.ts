@@ -2,10 +2,10 @@
 // decides on the calls and interprets their outcomes.
 
 import { type ActorKey, actorKey, type BootId, type PeerId } from '../../mesh/ids.ts'
-import { Runtime } from '../../node/actors/runtime.ts'
 import type { ActorClass } from '../../node/api/actor.ts'
 import type { DeleteOptions } from '../../node/api/actor-options.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
+import { Runtime } from '../../node/runtime.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { LedgerHistory } from '../history.ts'
 import { type Listed, NOBODY, partsOf, type Relayed, type Seen, type Tried } from '../ledger.ts'

@@ -2,9 +2,9 @@
 // history has to be strictly serializable, and a restored backup has each transaction wholly or not at all.
 
 import type { PeerId } from '../../mesh/ids.ts'
-import type { Runtime } from '../../node/actors/runtime.ts'
 import { ActorError, MeshError, PublicError } from '../../node/api/errors.ts'
 import type { Transaction } from '../../node/api/transactions.ts'
+import type { Runtime } from '../../node/runtime.ts'
 import { anomalies, notAtomic, type Operation } from '../../testnet/check/serializability.ts'
 import { EPOCH, nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
@@ -111,7 +111,7 @@ class TransactionsRun extends AppRun {
   /** Around the answer to some operation, where a wrong cut is most likely to show. */
   async #restoreSomeMoment(): Promise<void> {
     const end = EPOCH + this.mesh.clock.now + SKEW_MS
-    const archived = () => [...this.runtimes.values()].map(({ archiver }) => archiver.status)
+    const archived = () => [...this.runtimes.values()].map(({ past }) => past.archiver.status)
     while (!archived().some((status) => status?.newest !== undefined && status.newest > end))
       await this.pause(500)
     const near = pick(this.random, [...this.#answeredAt.values(), ...this.#beganAt.values()])

@@ -2,8 +2,8 @@
 
 import { decode } from '../../checkpoint/records/codec.ts'
 import { isBoot, nameOfActor } from '../../mesh/ids.ts'
-import type { Answer, CallFrame, Frame } from '../../node/actors/messages/frames.ts'
-import { readBody } from '../../node/actors/messages/packed.ts'
+import type { Answer, CallFrame, Frame } from '../../node/kernel/messages/frames.ts'
+import { readBody } from '../../node/kernel/messages/packed.ts'
 import type { ServiceFrame } from '../../node/ports/ports.ts'
 import type { Names } from './names.ts'
 

@@ -1,6 +1,6 @@
 // Workloads by module and name.
 
-import { importModule } from '../../node/actors/loader/import-module.ts'
+import { importModule } from '../../node/loader/import-module.ts'
 import type { Workload } from './workload.ts'
 
 /** Rejects with an error that says what the module should have. */

@@ -1,10 +1,10 @@
 // Gives the actors of test meshes the time of their mesh in `Date.now()` and `new Date()`. While a mesh is open, the
 // global Date is a proxy of the one before. All other code gets the answers of that one, be it real or fake.
 
-import { Context } from '../../node/actors/execute/context.ts'
 import type { AnyActor } from '../../node/api/actor.ts'
 import type { KeyValueStore } from '../../node/api/kv.ts'
 import { running } from '../../node/api/running-call.ts'
+import { Context } from '../../node/kernel/execute/context.ts'
 
 interface Dated {
   /** Milliseconds since 1970. */

@@ -1,13 +1,13 @@
 // The door for the app's code. sim/app-code-blame.test.ts has scenarios, and testnet/culprits.test.ts ends real processes.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { runningOrigin } from '../../node/actors/call/app-code.ts'
-import { currentStrayed } from '../../node/actors/call/scope.ts'
-import { restoreOne } from '../../node/actors/test-support/restore-one.ts'
 import { Actor } from '../../node/api/actor.ts'
 import type { Consumer } from '../../node/api/consumers.ts'
 import { index } from '../../node/api/indexes.ts'
 import type { Workflow } from '../../node/api/workflow-types.ts'
+import { runningOrigin } from '../../node/kernel/call/app-code.ts'
+import { currentStrayed } from '../../node/kernel/call/scope.ts'
+import { restoreOne } from '../../node/modules/past/backup/test-support/restore-one.ts'
 import { createTestMesh } from './index.ts'
 
 type State = { text: string }

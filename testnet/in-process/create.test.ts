@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, expect, expectTypeOf, test, vi } from 'vitest'
-import { restoreOne } from '../../node/actors/test-support/restore-one.ts'
 import { Actor, type ActorRef, type DeactivateReason } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
 import type { MeshNode } from '../../node/api/node.ts'
+import { restoreOne } from '../../node/modules/past/backup/test-support/restore-one.ts'
 import { createTestMesh, type TestMeshOptions } from './index.ts'
 
 let gate: Promise<void> | undefined

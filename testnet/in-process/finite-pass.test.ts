@@ -1,9 +1,9 @@
 // A pass over the change feed with `follow: false`, while the mesh changes under it.
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { PastLogs } from '../../node/actors/storage/past/past-logs.ts'
 import { Actor } from '../../node/api/actor.ts'
 import type { Change } from '../../node/api/indexes.ts'
+import { PastLogs } from '../../node/modules/past/history/past-logs.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 
 class Account extends Actor {

@@ -1,8 +1,6 @@
 // Indexes and the change feed, as an app meets them. sim/indexes/ has them under random faults.
 
 import { describe, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
-import { Residents } from '../../node/actors/host/residents.ts'
-import { restoreOne } from '../../node/actors/test-support/restore-one.ts'
 import { Actor, type ActorClasses } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
 import {
@@ -12,6 +10,8 @@ import {
   type IndexRef,
   index,
 } from '../../node/api/indexes.ts'
+import { Residents } from '../../node/kernel/host/residents.ts'
+import { restoreOne } from '../../node/modules/past/backup/test-support/restore-one.ts'
 import type { ListRange } from '../../node/web/http/expose.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 import { rowsOf } from './mesh.ts'

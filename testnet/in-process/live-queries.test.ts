@@ -1,8 +1,8 @@
-// What apps do with live queries, on a test mesh. node/actors/watch/live-query.test.ts has the faults.
+// What apps do with live queries, on a test mesh. node/modules/watches/live-query.test.ts has the faults.
 
 import { beforeEach, describe, expect, expectTypeOf, onTestFinished, test } from 'vitest'
-import { Article, Author, runs, Views } from '../../node/actors/test-support/blog.ts'
 import { Actor, type ActorContext, index, type Watch, type WatchState } from '../../node/index.ts'
+import { Article, Author, runs, Views } from '../../node/modules/queries/test-support/blog.ts'
 import { createTestMesh } from './index.ts'
 
 let code: (context: ActorContext, n: number) => unknown

@@ -2,9 +2,9 @@
 
 import fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { restoreOne } from '../../node/actors/test-support/restore-one.ts'
 import { Actor } from '../../node/api/actor.ts'
 import { index, unique } from '../../node/api/indexes.ts'
+import { restoreOne } from '../../node/modules/past/backup/test-support/restore-one.ts'
 import { createTestMesh } from './index.ts'
 
 interface State {

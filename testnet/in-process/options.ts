@@ -1,13 +1,13 @@
 // Checks what a test gives to its mesh, before anything starts or changes.
 
 import { inspect, types } from 'node:util'
-import { checkConsumers } from '../../node/actors/consumer/declaration.ts'
-import { checkJobs } from '../../node/actors/system/declared-jobs.ts'
-import { ActorTypes } from '../../node/actors/type/known-types.ts'
-import { checkLabels, checkResources } from '../../node/actors/type/placement.ts'
 import { definitionOf } from '../../node/api/definition.ts'
 import { BadInputError } from '../../node/api/errors.ts'
 import { checkNames } from '../../node/api/option-names.ts'
+import { ActorTypes } from '../../node/kernel/type/known-types.ts'
+import { checkLabels, checkResources } from '../../node/kernel/type/placement.ts'
+import { checkConsumers } from '../../node/modules/consumers/declaration.ts'
+import { checkJobs } from '../../node/modules/jobs/declared-jobs.ts'
 import { msOf } from '../duration.ts'
 import type { TestMeshOptions, TestMeshPeerOptions } from './api.ts'
 

@@ -2,10 +2,6 @@
 
 import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import { type ActorKey, typeOfActor } from '../../mesh/ids.ts'
-import type { Invoke } from '../../node/actors/call/ref.ts'
-import { asNode } from '../../node/actors/call/scope.ts'
-import { Runtime, type RuntimeInit } from '../../node/actors/runtime.ts'
-import { isReserved } from '../../node/actors/type/reserved.ts'
 import type { ActorClass, ActorClasses, DeactivateReason } from '../../node/api/actor.ts'
 import { CLOSE } from '../../node/api/close.ts'
 import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
@@ -13,6 +9,9 @@ import type { Change, ChangesOptions, StatesOf } from '../../node/api/indexes.ts
 import type { KeyValueStore } from '../../node/api/kv.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import type { TransactionOptions, TransactionWork } from '../../node/api/transactions.ts'
+import type { Invoke } from '../../node/kernel/call/ref.ts'
+import { asNode } from '../../node/kernel/call/scope.ts'
+import { isReserved } from '../../node/kernel/type/reserved.ts'
 import { ActorView } from '../../node/ops/observe/actor-view.ts'
 import { consumerWarnings } from '../../node/ops/observe/consumer-warnings.ts'
 import { inFull } from '../../node/ops/observe/lasting-warnings.ts'
@@ -22,6 +21,7 @@ import { actorStatusOf, peerRef } from '../../node/ops/observe/node-status.ts'
 import type { LogLine } from '../../node/ops/observe/printable.ts'
 import { BaseNode } from '../../node/peer/base-node.ts'
 import { NodeEventSource } from '../../node/peer/node-events.ts'
+import { Runtime, type RuntimeInit } from '../../node/runtime.ts'
 import { beginDates } from './actor-date.ts'
 import { driven, drivenPresence, drivenWatch, type Wait } from './driven.ts'
 import { rowsOf, type SimPeer } from './mesh.ts'
@@ -208,7 +208,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       host.hasBusyWorkflows ||
       queries.isUpgrading ||
       queries.isBehind ||
-      this.runtime.hasBusyQueries ||
+      this.runtime.watches.isBehind ||
       consumers.isBusy
     )
   }

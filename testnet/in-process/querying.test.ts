@@ -1,8 +1,8 @@
 // Indexes and feeds inside actors, and under the time of a test mesh.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { ENDED_FLOWS, Note, PLACES } from '../../node/actors/test-support/querying.ts'
 import { Actor, index } from '../../node/index.ts'
+import { ENDED_FLOWS, Note, PLACES } from '../../node/modules/queries/test-support/querying.ts'
 import { createTestMesh } from './index.ts'
 
 let leftOpen: Promise<unknown>

@@ -1,8 +1,8 @@
-// Which watches a change runs. node/actors/execute/footprint.test.ts has the ways to read a state.
+// Which watches a change runs. node/kernel/draft/footprint.test.ts has the ways to read a state.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { restoreOne } from '../../node/actors/test-support/restore-one.ts'
 import { Actor } from '../../node/index.ts'
+import { restoreOne } from '../../node/modules/past/backup/test-support/restore-one.ts'
 import { createTestMesh } from './index.ts'
 
 let ran: string[] = []

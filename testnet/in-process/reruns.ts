@@ -3,7 +3,7 @@
 
 import type { CallId } from '../../checkpoint/records/call-table.ts'
 import { readPath, siblingPlace } from '../../checkpoint/records/nested-path.ts'
-import { nameOfCall } from '../../node/actors/call/keys.ts'
+import { nameOfCall } from '../../node/kernel/call/keys.ts'
 import type { OnRun } from './runs.ts'
 
 interface Call {

@@ -1,8 +1,8 @@
 // Knows which methods of a test mesh are running, and whether they wait for the mesh or for something outside of it.
 
-import type { Invocation, Outcome } from '../../node/actors/execute/executor.ts'
-import { LocalExecutor, type LocalExecutorInit } from '../../node/actors/execute/local-executor.ts'
-import { isReserved } from '../../node/actors/type/reserved.ts'
+import type { Invocation, Outcome } from '../../node/kernel/execute/executor.ts'
+import { LocalExecutor, type LocalExecutorInit } from '../../node/kernel/execute/local-executor.ts'
+import { isReserved } from '../../node/kernel/type/reserved.ts'
 
 /** A method, a hook or a consumer that has not returned. */
 export interface Run {

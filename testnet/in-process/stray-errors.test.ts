@@ -122,13 +122,13 @@ const urlOf = (path: string): string => JSON.stringify(new URL(path, import.meta
 
 /** Returns the exit code and the output of a program. Its `actor(work)` runs code as an actor's. */
 function run(program: string, watchers: number): Promise<readonly unknown[]> {
-  const text = `const { runAppCode } = await import(${urlOf('../../node/actors/call/app-code.ts')})
+  const text = `const { runAppCode } = await import(${urlOf('../../node/kernel/call/app-code.ts')})
     const actor = (work) => void runAppCode({ strayed: (error) => console.log('reported', error.message) }, work)
     const reject = (text) => void Promise.reject(new Error(text))
     const later = (text) => setTimeout(() => { throw new Error(text) })
     const hear = (error) => console.log('heard', error.message)
     for (let copy = 0; copy < process.argv[1]; copy++)
-      (await import(${urlOf('../../node/actors/execute/stray-errors.ts')} + '?' + copy)).watchStrayErrors()
+      (await import(${urlOf('../../node/kernel/execute/stray-errors.ts')} + '?' + copy)).watchStrayErrors()
     ${program}`
   return new Promise((resolve) =>
     execFile(process.execPath, ['--input-type=module', '-e', text, `${watchers}`], (error, stdout, stderr) =>

@@ -16,8 +16,8 @@
 
 import * as timers from 'node:timers'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
-import { POLL_MS } from '../../node/actors/call/long-calls.ts'
 import { outside } from '../../node/api/running-call.ts'
+import { POLL_MS } from '../../node/kernel/call/long-calls.ts'
 import type { Clock } from '../../node/ports/ports.ts'
 import { acts, rests } from './actor-date.ts'
 import { VirtualClock } from './clock.ts'

@@ -1,7 +1,6 @@
 // What indexes refuse: a second actor with a unique value, and a state on which their function fails.
 
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
-import { restoreOne } from '../../node/actors/test-support/restore-one.ts'
 import {
   Actor,
   type ActorClasses,
@@ -14,6 +13,7 @@ import {
   unique,
   type Workflow,
 } from '../../node/index.ts'
+import { restoreOne } from '../../node/modules/past/backup/test-support/restore-one.ts'
 import { problemOf } from '../../node/web/http/problems.ts'
 import { createTestMesh } from './index.ts'
 

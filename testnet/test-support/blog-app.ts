@@ -1,7 +1,7 @@
 // The blog of the tests of live queries, as an app with a gateway.
 
 import { z } from 'zod'
-import { Article, Author, Views } from '../../node/actors/test-support/blog.ts'
+import { Article, Author, Views } from '../../node/modules/queries/test-support/blog.ts'
 import { defineGateway } from '../../node/web/http/index.ts'
 
 export { Article, Author, Views }

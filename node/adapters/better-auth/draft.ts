@@ -15,9 +15,9 @@
 
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { currentScope } from '../../actors/call/scope.ts'
 import { outside } from '../../api/running-call.ts'
 import { BadInputError, MeshError, type MeshNode, TakenError, type Transaction } from '../../index.ts'
+import { currentScope } from '../../kernel/call/scope.ts'
 import { AuthUser, CONFLICT, conflict, type Expected, type Stored, type StoredReference } from './actors.ts'
 import {
   type Condition,

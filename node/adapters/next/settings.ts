@@ -1,7 +1,7 @@
 // What the peer needs of next.config. It travels in a variable, which Next.js writes into the server's bundle.
 
 import { resolve } from 'node:path'
-import type { Alias } from '../../actors/loader/project.ts'
+import type { Alias } from '../../loader/project.ts'
 
 export interface PeerSettings {
   /** From `turbopack.resolveAlias`. */

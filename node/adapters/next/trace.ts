@@ -4,10 +4,10 @@
 import { readFileSync, realpathSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { dirname, join, parse } from 'node:path'
-import { compile, isCode, isLoadable, transform } from '../../actors/loader/compile.ts'
-import { isFile } from '../../actors/loader/paths.ts'
-import { isOfThisPackage, isOwn, type Project } from '../../actors/loader/project.ts'
 import { BadInputError } from '../../api/errors.ts'
+import { compile, isCode, isLoadable, transform } from '../../loader/compile.ts'
+import { isFile } from '../../loader/paths.ts'
+import { isOfThisPackage, isOwn, type Project } from '../../loader/project.ts'
 
 const CONDITIONS = ['node', 'module-sync', 'node-addons']
 

@@ -1,8 +1,8 @@
 // Requests to a running node over its control socket. Errors are ControlErrors with the node's code.
 
-import type { RunningRows } from '../../actors/check/rows.ts'
 import type { ArchiveVerified, Progress } from '../../api/archive.ts'
 import type { KvChange } from '../../api/kv.ts'
+import type { RunningRows } from '../../modules/release-check/rows.ts'
 import { type AnswerOf, OPERATIONS, type RequestOf, type Route } from './routes.ts'
 import { ControlSocket } from './socket.ts'
 import {

@@ -16,7 +16,6 @@ import {
   text,
   where,
 } from '../../../checkpoint/shapes.ts'
-import { DEFAULT_TIMEOUT_MS } from '../../actors/call/long-calls.ts'
 import { LARGEST_PAGE } from '../../api/actor-list.ts'
 import type { CLOSE } from '../../api/close.ts'
 import { CallCancelledError } from '../../api/errors.ts'
@@ -25,6 +24,7 @@ import type { KvEntry } from '../../api/kv.ts'
 import type { MeshNode } from '../../api/node.ts'
 import type { RestoreProgress } from '../../api/restoring.ts'
 import { role } from '../../driver/registry-shapes.ts'
+import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { handOver } from './hand-over.ts'
 import { columnsOf } from './index-columns.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { type InternalOptions, ON_COST } from '../../actors/call/internal-options.ts'
 import { TooLargeError } from '../../api/errors.ts'
 import type { StatesOf } from '../../api/indexes.ts'
+import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
 import { stateTable } from './state-table.ts'
 
 const TOO_LARGE = Symbol('too large')

@@ -6,9 +6,9 @@
 import { types } from 'node:util'
 import { isMap, isSet } from '../../../checkpoint/realms.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
-import { type InternalOptions, ON_COST } from '../../actors/call/internal-options.ts'
 import { TooLargeError } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
+import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
 import { toReadable } from './readable.ts'
 
 const MOST_COLUMNS = 30

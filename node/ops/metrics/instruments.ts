@@ -2,10 +2,10 @@
 // conventions. An actor's name is never an attribute, because there may be millions.
 
 import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
-import type { Standing } from '../../actors/consumer/declared-consumers.ts'
 import type { ArchiveStatus } from '../../api/archive.ts'
 import type { ChannelMessages } from '../../api/channels.ts'
 import { TIME_BOUNDS_MS } from '../../api/metrics.ts'
+import type { Standing } from '../../modules/consumers/declared-consumers.ts'
 import { ByMethod } from '../observe/by-method.ts'
 import type { Attributes, Meter, Observe } from './meter.ts'
 import type { MeasuredNode, PeerState, TypeCalls } from './peer-state.ts'

@@ -5,14 +5,14 @@ import type { Member } from '../../../mesh/membership/types.ts'
 import { type MigrationStatus, migrationsIn } from '../../../mesh/registry/migrations.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
-import type { ReplicaStatus } from '../../actors/query/index-service.ts'
-import type { Verdict } from '../../actors/query/trials.ts'
-import type { Runtime } from '../../actors/runtime.ts'
-import { isCounted } from '../../actors/type/reserved.ts'
 import type { ArchiveStatus } from '../../api/archive.ts'
 import type { BackgroundMetrics, DiskMetrics } from '../../api/metrics.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
+import { isCounted } from '../../kernel/type/reserved.ts'
+import type { ReplicaStatus } from '../../modules/queries/index-service.ts'
+import type { Verdict } from '../../modules/queries/trials.ts'
+import type { Runtime } from '../../runtime.ts'
 import { isUnfit, partsOf, stateOf } from '../observe/placed-actor.ts'
 import type { Readiness } from '../observe/readiness.ts'
 
@@ -54,7 +54,7 @@ export interface PeerState {
   readonly replicasMissing: number
   /** One-way calls that are not delivered yet, and alarms, of the actors here. */
   readonly taskQueue: Runtime['taskQueue']
-  readonly watches: Runtime['watches']
+  readonly watches: Runtime['watches']['streams']
   readonly indexes: readonly ReplicaStatus[]
   /** Those that run here, by name. */
   readonly consumers: Runtime['consumers']['standings']
@@ -84,7 +84,7 @@ export interface PeerStateParts {
   >
   readonly runtime: Pick<
     Runtime,
-    'activity' | 'taskQueue' | 'watches' | 'actorMemory' | 'queries' | 'consumers' | 'archiver'
+    'activity' | 'taskQueue' | 'watches' | 'actorMemory' | 'queries' | 'consumers' | 'past'
   >
   readonly memoryBytes: number
   readonly diskReserveBytes: number
@@ -113,7 +113,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     calls: callsByType(runtime),
     replicasMissing: replicasMissing(driver, living),
     taskQueue: runtime.taskQueue,
-    watches: runtime.watches,
+    watches: runtime.watches.streams,
     indexes: runtime.queries.replicas.statuses,
     consumers: runtime.consumers.standings,
     migrations: driver.registry ? migrationsIn(driver.registry) : [],
@@ -122,7 +122,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     diskReserveBytes: parts.diskReserveBytes,
     isDiskFull: driver.quota.isFull && !driver.quota.isSuperseded,
     isPaused: driver.registry?.isPaused === true,
-    archive: runtime.archiver.status,
+    archive: runtime.past.archiver.status,
     now: driver.wall,
     actorMemory: runtime.actorMemory,
   }

@@ -2,11 +2,11 @@
 
 import { inspect } from 'node:util'
 import { actorKey } from '../../../mesh/ids.ts'
-import type { Runtime } from '../../actors/runtime.ts'
 import { type ActorPage, type ActorQuery, DEFAULT_PAGE, LARGEST_PAGE } from '../../api/actor-list.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
+import type { Runtime } from '../../runtime.ts'
 import { actorStatus } from './node-status.ts'
 import { placedAsFound } from './placed-actor.ts'
 

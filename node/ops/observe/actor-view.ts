@@ -13,10 +13,6 @@ import {
 } from '../../../mesh/ids.ts'
 import { knownNames, withNames } from '../../../mesh/peer-names.ts'
 import { hasLabels } from '../../../mesh/placement/candidates.ts'
-import type { Saved } from '../../actors/activation/activation-log.ts'
-import { type ActivityDetails, IDLE, type Lock, type RunDetails } from '../../actors/activation/activity.ts'
-import type { Runtime } from '../../actors/runtime.ts'
-import { DEAD_LETTERS } from '../../actors/task-queue/failed-work.ts'
 import type { DeadLetter } from '../../api/dead-letters.ts'
 import { NotFoundError } from '../../api/errors.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../api/inspection.ts'
@@ -25,8 +21,12 @@ import type { MeshDriver } from '../../driver/driver.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
 import { checkHost } from '../../driver/rights.ts'
+import type { Saved } from '../../kernel/activation/activation-log.ts'
+import { type ActivityDetails, IDLE, type Lock, type RunDetails } from '../../kernel/activation/activity.ts'
+import { DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { within } from '../../ports/timing.ts'
+import type { Runtime } from '../../runtime.ts'
 import { explain, type SeenActor } from './explain.ts'
 import { roughly } from './lasting-warnings.ts'
 import { ANSWER_MS, METRICS } from './metrics-schema.ts'
@@ -118,7 +118,7 @@ export class ActorView {
       fields,
       taskQueue,
       doubts,
-    } = await runtime.stateOf(actor, record)
+    } = await runtime.past.stateOf(actor, record)
     const why = host?.silence ? [host.silence] : doubts
     const isNewest = why.length === 0 || (host?.durable !== undefined && found >= host.durable)
     const doubt = `This is the newest state that was found. Later changes may be missing, and the last one may not count: ${why.join('; ')}.`
@@ -190,7 +190,7 @@ export class ActorView {
   /** From the log, because most actors with workflows are passivated. If it cannot be read, the other findings say why. */
   #workflowsOf(actor: ActorKey): Promise<ActorExplained['workflows']> {
     const { runtime, clock } = this.#init
-    const read = runtime.stateOf(actor, undefined).then(
+    const read = runtime.past.stateOf(actor, undefined).then(
       ({ taskQueue }) => timelines(taskQueue),
       () => undefined,
     )

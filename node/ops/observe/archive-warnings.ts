@@ -4,10 +4,10 @@
 // in its request. So the age of the newest moment counts, too. That moment also advances while the mesh is at rest.
 
 import type { RegistryState } from '../../../mesh/registry/types.ts'
-import { type Archiver, archiverOf, hostsAndKeepers } from '../../actors/archive/archiver.ts'
 import { type ArchiveStatus, lacksText } from '../../api/archive.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { SUPERSEDED } from '../../driver/quota.ts'
+import { type Archiver, archiverOf, hostsAndKeepers } from '../../modules/past/archive/archiver.ts'
 import type { Warning } from './lasting-warnings.ts'
 
 /** Far longer than a round, a change of the archiver, or the recovery of a host. */

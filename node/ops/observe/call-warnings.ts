@@ -2,9 +2,9 @@
 // are not ready, and calls that wait for replicas.
 
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
-import type { Activity, Lock } from '../../actors/activation/activity.ts'
-import type { Runtime } from '../../actors/runtime.ts'
-import { isReserved } from '../../actors/type/reserved.ts'
+import type { Activity, Lock } from '../../kernel/activation/activity.ts'
+import { isReserved } from '../../kernel/type/reserved.ts'
+import type { Runtime } from '../../runtime.ts'
 import { lockedBy } from './explain.ts'
 import { roughly, type Warning } from './lasting-warnings.ts'
 import { LONG_MS, type LongRun, UsualTimes } from './usual-times.ts'

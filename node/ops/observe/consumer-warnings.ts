@@ -1,6 +1,6 @@
 // Warns of the consumers at this peer that fail for longer than a restart of a database takes.
 
-import type { Standing } from '../../actors/consumer/declared-consumers.ts'
+import type { Standing } from '../../modules/consumers/declared-consumers.ts'
 import { roughly, type Warning } from './lasting-warnings.ts'
 
 const FAILING_MS = 60_000

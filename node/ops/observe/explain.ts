@@ -3,11 +3,11 @@
 import type { PeerId } from '../../../mesh/ids.ts'
 import { majority } from '../../../mesh/quorum.ts'
 import type { Report } from '../../../mesh/registry/types.ts'
-import { START_MOST_MS } from '../../actors/activation/activator.ts'
 import type { DeadLetter } from '../../api/dead-letters.ts'
 import type { ActorExplained, CallsNow } from '../../api/inspection.ts'
 import type { MethodMetrics } from '../../api/metrics.ts'
 import type { ActorStatus } from '../../api/status.ts'
+import { START_MOST_MS } from '../../kernel/activation/activator.ts'
 import { roughly } from './lasting-warnings.ts'
 import type { PlacedActor } from './placed-actor.ts'
 

@@ -1,8 +1,8 @@
 // What a status says about the index replicas of this peer: nothing, unless one of them is not as it should be.
 
-import { clipped } from '../../actors/activation/health.ts'
-import type { ReplicaStatus } from '../../actors/query/index-service.ts'
 import type { IndexNotice, PeerRef } from '../../api/status.ts'
+import { clipped } from '../../kernel/activation/health.ts'
+import type { ReplicaStatus } from '../../modules/queries/index-service.ts'
 import { count } from './explain.ts'
 
 export function indexNotices(

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
-import { Counter, Store } from '../../actors/test-support/types.ts'
 import type { MethodMetrics } from '../../api/metrics.ts'
+import { Counter, Store } from '../../kernel/test-support/types.ts'
 import { MethodTable } from './method-table.ts'
 
 const ends: (() => void)[] = []

@@ -2,9 +2,9 @@
 // from its creation until `stop`.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { isReserved } from '../../actors/type/reserved.ts'
 import type { CallEnded, ChannelMessages, MethodRan } from '../../api/channels.ts'
 import { type MethodMetrics, TIME_BOUNDS_MS, type Totals } from '../../api/metrics.ts'
+import { isReserved } from '../../kernel/type/reserved.ts'
 import { ByMethod } from './by-method.ts'
 
 const MAX_ERROR_TEXT = 300

@@ -1,11 +1,11 @@
 // Measures this peer, and collects the metrics of the others.
 
 import { nameOfActor, type PeerId, typeOfActor } from '../../../mesh/ids.ts'
-import type { Runtime } from '../../actors/runtime.ts'
-import { isReserved } from '../../actors/type/reserved.ts'
 import type { BusyActor, DiskMetrics, MeasuredPeer, PeerMetrics } from '../../api/metrics.ts'
 import type { PeerRef } from '../../api/status.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { isReserved } from '../../kernel/type/reserved.ts'
+import type { Runtime } from '../../runtime.ts'
 import { indexNotices } from './index-notices.ts'
 import { MethodTable } from './method-table.ts'
 import { ANSWER_MS, METRICS } from './metrics-schema.ts'

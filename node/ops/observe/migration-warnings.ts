@@ -9,7 +9,7 @@ import {
   unfitActors,
 } from '../../../mesh/registry/migrations.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
-import type { Queries } from '../../actors/query/queries.ts'
+import type { Queries } from '../../modules/queries/queries.ts'
 import { count } from './explain.ts'
 import type { Warning } from './lasting-warnings.ts'
 

@@ -24,15 +24,15 @@ import { isQuarantined } from '../../../mesh/registry/poison-checks.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { PeerEntry } from '../../../mesh/registry/types.ts'
 import { amountOf, type Resources } from '../../../mesh/resources.ts'
-import { quarantineReason } from '../../actors/activation/poison-checks.ts'
-import type { Runtime } from '../../actors/runtime.ts'
-import { countLetters } from '../../actors/system/dead-letters.ts'
-import { isCounted, isReserved } from '../../actors/type/reserved.ts'
 import type { MemberStatus, MissingLink, NodeStatus, ResourceStatus } from '../../api/node.ts'
 import type { ActorStatus, CopyStatus, GroupStatus, PeerRef } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
+import { quarantineReason } from '../../kernel/activation/poison-checks.ts'
+import { countLetters } from '../../kernel/admin/dead-letters.ts'
+import { isCounted, isReserved } from '../../kernel/type/reserved.ts'
 import type { LibP2pNetwork } from '../../net/transport/index.ts'
+import type { Runtime } from '../../runtime.ts'
 import { indexNotices } from './index-notices.ts'
 import { missingLinks } from './missing-links.ts'
 import { isUnfit, type PlacedActor, partsOf, placedActor, stateOf } from './placed-actor.ts'
@@ -65,7 +65,7 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
   const { rss, heapUsed } = process.memoryUsage()
   const shards = [...(registry?.shards.values() ?? [])].filter(isCounted)
   const rollOut = rollOutOf(live(driver))
-  const archive = runtime.archiver.shown
+  const archive = runtime.past.archiver.shown
   const migrations = (registry ? migrationsIn(registry) : []).filter(
     ({ phase, isDowngrade }) => phase !== 'done' || isDowngrade,
   )

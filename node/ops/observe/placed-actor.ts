@@ -4,10 +4,10 @@ import { type ActorKey, isHashed } from '../../../mesh/ids.ts'
 import { isQuarantined } from '../../../mesh/registry/poison-checks.ts'
 import { sizeOf } from '../../../mesh/registry/shard-table.ts'
 import type { Notice, PoisonCheck, RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
-import { adviceForHalted } from '../../actors/activation/health.ts'
-import { START } from '../../actors/activation/poison-checks.ts'
-import type { FoundActor } from '../../actors/admin/directory.ts'
 import type { ActorStatus } from '../../api/status.ts'
+import { adviceForHalted } from '../../kernel/activation/health.ts'
+import { START } from '../../kernel/activation/poison-checks.ts'
+import type { FoundActor } from '../../kernel/admin/directory.ts'
 
 /** The placement of a name. The actor need not exist. */
 export interface PlacedActor

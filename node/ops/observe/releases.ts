@@ -1,8 +1,8 @@
 // Which release of the app a peer runs, and whether the peers differ in that.
 
 import { type Fact, MAX_RELEASE_LENGTH } from '../../../mesh/membership/types.ts'
-import { isReserved } from '../../actors/type/reserved.ts'
 import { BadInputError } from '../../api/errors.ts'
+import { isReserved } from '../../kernel/type/reserved.ts'
 
 /** Undefined for an empty name. Throws BadInputError. */
 export function releaseOf(given: string | undefined): string | undefined {

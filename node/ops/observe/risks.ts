@@ -22,10 +22,10 @@ import { sameClass } from '../../../mesh/registry/class.ts'
 import { isOnDisks, wholeReplicas } from '../../../mesh/registry/cold-segments.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { JournalEntry, RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
-import { isReserved, KV_TYPE } from '../../actors/type/reserved.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
+import { isReserved, KV_TYPE } from '../../kernel/type/reserved.ts'
 
 /** The fewest replicas that can lose one. */
 const SAFE_REPLICAS = 3

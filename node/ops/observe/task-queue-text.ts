@@ -1,8 +1,8 @@
 // An actor's alarms and undelivered sends, as sentences for people, and its workflows as time lines.
 
 import type { AlarmEntry, TaskQueue } from '../../../checkpoint/records/task-queue.ts'
-import { workflowStatus } from '../../actors/task-queue/workflows-draft.ts'
 import type { WorkflowTimeline } from '../../api/workflow-types.ts'
+import { workflowStatus } from '../../modules/workflows/workflows-draft.ts'
 import { count } from './explain.ts'
 
 /** Of alarms, and again of sends. */

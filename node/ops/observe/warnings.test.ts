@@ -142,7 +142,7 @@ test('somebody who watches the key-value store causes no warning', async () => {
     for await (const _ of kv.watch('x', { signal: over.signal }));
   })().catch(() => {})
   await peer.pass(30)
-  expect(peer.mesh.node('a').runtime.watches.served).toBe(1)
+  expect(peer.mesh.node('a').runtime.watches.streams.served).toBe(1)
   expect(peer.told).toEqual([])
   over.abort()
   await peer.mesh.await(watching)

@@ -1,6 +1,6 @@
 // Collects the warnings about this peer and its mesh, for `status()`, the log and the metrics.
 
-import type { Runtime } from '../../actors/runtime.ts'
+import type { Runtime } from '../../runtime.ts'
 import type { Background } from '../../scheduling/background.ts'
 import type { Block } from '../../scheduling/blocked-loop.ts'
 import { Blocks } from './blocks.ts'

@@ -17,9 +17,9 @@ import {
 } from '@opentelemetry/sdk-trace'
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
-import { Counter } from '../../actors/test-support/types.ts'
 import { Actor } from '../../api/actor.ts'
 import type { Workflow } from '../../api/workflow-types.ts'
+import { Counter } from '../../kernel/test-support/types.ts'
 import { sleep } from '../../ports/timing.ts'
 import { served } from '../../web/http/test-support/served.ts'
 import { offerMetrics } from '../metrics/offer.ts'
@@ -232,7 +232,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     replicasMissing: 0,
     risks: [],
     taskQueue: runtime.taskQueue,
-    watches: runtime.watches,
+    watches: runtime.watches.streams,
     disk: { used: { journals: 1, registry: 1, retained: 0, other: 1 }, free: 9 },
   })
   const none = async () => undefined

@@ -4,7 +4,7 @@
 import { unflatten } from 'devalue'
 import { COLLIDING, collide } from '../../../checkpoint/collisions.ts'
 import { count, object, optional, text, variants, where } from '../../../checkpoint/shapes.ts'
-import type { CallSession } from '../../actors/call/internal-options.ts'
+import type { CallSession } from '../../kernel/call/internal-options.ts'
 import { RequestRefused } from './problems.ts'
 import { type ClientMessage, SESSION_HEADER, SESSION_ID } from './protocol.ts'
 

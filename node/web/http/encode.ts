@@ -3,8 +3,8 @@
 import { types } from 'node:util'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
-import { difference, isObject } from '../../actors/execute/diff.ts'
 import type { WatchState } from '../../api/watch.ts'
+import { difference, isObject } from '../../kernel/draft/diff.ts'
 import type { Encoding } from './decode.ts'
 import { encodeBody } from './protocol.ts'
 

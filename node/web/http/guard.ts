@@ -7,24 +7,24 @@ import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { weigh } from '../../../checkpoint/records/pieces.ts'
 import { REFERENT } from '../../../checkpoint/records/reference.ts'
-import { CULPRITS, type Culprits } from '../../actors/activation/culprits.ts'
-import { runAppCodeInRequest } from '../../actors/call/app-code.ts'
-import {
-  type CallSession,
-  type InternalOptions,
-  ON_COST,
-  SESSION,
-} from '../../actors/call/internal-options.ts'
-import { MAX_NAME } from '../../actors/call/target.ts'
-import { GATEWAY } from '../../actors/type/reserved.ts'
-import { describeType, type TypeInfo } from '../../actors/type/type-info.ts'
-import { asRelay } from '../../actors/watch/reader.ts'
 import { BadInputError, NotFoundError, TooLargeError } from '../../api/errors.ts'
 import type { IndexQuery } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
+import { CULPRITS, type Culprits } from '../../kernel/activation/culprits.ts'
+import { runAppCodeInRequest } from '../../kernel/call/app-code.ts'
+import {
+  type CallSession,
+  type InternalOptions,
+  ON_COST,
+  SESSION,
+} from '../../kernel/call/internal-options.ts'
+import { MAX_NAME } from '../../kernel/call/target.ts'
+import { GATEWAY } from '../../kernel/type/reserved.ts'
+import { describeType, type TypeInfo } from '../../kernel/type/type-info.ts'
+import { asRelay } from '../../modules/watches/reader.ts'
 import { Accounts, accountOf } from './accounts.ts'
 import { ANSWER_BYTES, answerBytesOf, type Budget, BYTES_OF, type Expected } from './budget.ts'
 import { credentialsOf } from './credentials.ts'

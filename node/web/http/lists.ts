@@ -4,14 +4,14 @@
 // - [app-chooses-range] A client gives only the arguments of `range`, and a position and a size within its result.
 
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from '@standard-schema/spec'
-import { checkRange, lastRowOf, RANGE_NAMES } from '../../actors/call/index-ref.ts'
-import { type InternalOptions, ON_COST } from '../../actors/call/internal-options.ts'
-import { MOST_ROWS } from '../../actors/messages/query-requests.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type { IndexQuery, IndexRef } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { Watch } from '../../api/watch.ts'
+import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
+import { checkRange, lastRowOf, RANGE_NAMES } from '../../modules/queries/index-ref.ts'
+import { MOST_ROWS } from '../../modules/queries/query-requests.ts'
 import type { Paging } from './api.ts'
 import { type ExposedList, type GatewayUser, isSchema, type ListRange } from './expose.ts'
 import { forbidden } from './problems.ts'

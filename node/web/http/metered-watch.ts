@@ -4,12 +4,12 @@
 //   it keeps its last value, is not live, and holds nothing at the hosts. When the debt is paid, it opens again.
 
 import { weigh } from '../../../checkpoint/records/pieces.ts'
-import { isObject } from '../../actors/execute/diff.ts'
-import { isStandIn } from '../../actors/type/actor-entry.ts'
-import { asRelay } from '../../actors/watch/reader.ts'
-import { NOT_BEGUN } from '../../actors/watch/subscription.ts'
 import { ActorDiedError } from '../../api/errors.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
+import { isObject } from '../../kernel/draft/diff.ts'
+import { isStandIn } from '../../kernel/type/actor-entry.ts'
+import { asRelay } from '../../modules/watches/reader.ts'
+import { NOT_BEGUN } from '../../modules/watches/subscription.ts'
 import type { Budget } from './budget.ts'
 import { isPassing, problemOf } from './problems.ts'
 

@@ -14,8 +14,8 @@ import {
 import { basename, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { BACKUP_MARK } from '../../../checkpoint/archive/backup-file.ts'
-import { foldersAbove, isFile, isInside, isInstalled } from '../../actors/loader/paths.ts'
 import { BadInputError } from '../../api/errors.ts'
+import { foldersAbove, isFile, isInside, isInstalled } from '../../loader/paths.ts'
 
 const PRIVATE_NAME = /^(\.env(\..*|rc)?|\.npmrc|.*\.(env|key|secret))$/i
 const VARIABLES = ['MESH_SECRET_FILE', 'MESH_ARCHIVE_KEY_FILE', 'MESH_ARCHIVE']

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createTestMesh } from '../../../testnet/in-process/index.ts'
-import { KEPT_RECHECKS } from '../../actors/system/recheck-log.ts'
+import { KEPT_RECHECKS } from '../../modules/rechecks/recheck-log.ts'
 import { createGateway } from './index.ts'
 import { Rechecks } from './rechecks.ts'
 import { LOBBY, served } from './test-support/served.ts'

@@ -4,10 +4,10 @@
 //   missed. A check that was running when a request arrived may have seen the old rights, so another one follows.
 
 import { hash } from 'node:crypto'
-import { KEPT_RECHECKS, type RecentRechecks, RecheckLog } from '../../actors/system/recheck-log.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
+import { KEPT_RECHECKS, type RecentRechecks, RecheckLog } from '../../modules/rechecks/recheck-log.ts'
 import { RequestRefused } from './problems.ts'
 
 /** A user's ID, or an actor's type and name, as a digest: the log must not keep the name of a deleted user. */

@@ -14,13 +14,13 @@ import { applyIssued } from '../../../mesh/registry/apply.ts'
 import { BlockReader, snapshotBlocks } from '../../../mesh/registry/blocks.ts'
 import { emptyRegistry, encodeRegistry, type RegistryTable } from '../../../mesh/registry/state.ts'
 import type { IssuedCommand } from '../../../mesh/registry/types.ts'
-import { CULPRIT } from '../../../node/actors/activation/culprits.ts'
-import { difference } from '../../../node/actors/execute/diff.ts'
-import { MEMBER } from '../../../node/actors/messages/member-requests.ts'
-import { pack, readBody } from '../../../node/actors/messages/packed.ts'
-import { fromFrame, toFrame } from '../../../node/actors/messages/remote-error.ts'
-import { IS_RUNNING, step, vote } from '../../../node/actors/messages/transaction-frames.ts'
-import { readWatchFrame } from '../../../node/actors/messages/watch-frames.ts'
+import { ActorUnavailableError, UnserialisableStateError } from '../../../node/api/errors.ts'
+import { CULPRIT } from '../../../node/kernel/activation/culprits.ts'
+import { difference } from '../../../node/kernel/draft/diff.ts'
+import { MEMBER } from '../../../node/kernel/messages/member-requests.ts'
+import { pack, readBody } from '../../../node/kernel/messages/packed.ts'
+import { fromFrame, toFrame } from '../../../node/kernel/messages/remote-error.ts'
+import { IS_RUNNING, step, vote } from '../../../node/kernel/messages/transaction-frames.ts'
 import {
   BLOCKS,
   DUE,
@@ -30,9 +30,9 @@ import {
   RANGE,
   SUMMARY,
   TRACES,
-} from '../../../node/actors/storage/inventory/journal-requests.ts'
-import { digestOfValue, nextValue } from '../../../node/actors/watch/values.ts'
-import { ActorUnavailableError, UnserialisableStateError } from '../../../node/api/errors.ts'
+} from '../../../node/kernel/storage/inventory/journal-requests.ts'
+import { digestOfValue, nextValue } from '../../../node/modules/watches/values.ts'
+import { readWatchFrame } from '../../../node/modules/watches/watch-frames.ts'
 import {
   acrossNetworks,
   dialable,

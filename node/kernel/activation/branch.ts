@@ -1,0 +1,442 @@
+// The part of one attempt at a transaction that is at one actor (transaction/coordinator.ts). A branch has the actor's turn
+// from its first call to its end, like one long method. That is the lock: other writes, alarms, turns of workflows, admin calls
+// and moves all wait for it as they always do. The attempt's own calls run inside, one write at a time.
+//
+// - [reads-wait-for-outcome] Plain reads go on beside an open branch, and see the state before it. Once it votes, they wait:
+//   another participant may show its part at any moment.
+// - [vote-proves-lock] A branch votes yes only for its own token, and for as many writes as the coordinator knows of. A
+//   method that has run twice, at two hosts, has left more.
+// - [open-branch-may-end] Until it is prepared, a branch may end at any time, because the attempt then fails its vote. It
+//   does when its coordinator is gone, or has forgotten it, or has been silent for too long.
+// - [prepared-never-expires] A prepared branch ends only as its primary says.
+
+import { encode } from '../../../checkpoint/records/codec.ts'
+import type { PreparedEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { hash53 } from '../../../mesh/placement/hash.ts'
+import { BadInputError, StateError, TransactionLimitError } from '../../api/errors.ts'
+import { addedIn } from '../../modules/queries/index-checks.ts'
+import { encodeEntries } from '../../modules/queries/index-entries.ts'
+import { Backoff } from '../../ports/timing.ts'
+import { notFound } from '../call/call-errors.ts'
+import { seedOf } from '../call/keys.ts'
+import { NO_ARGUMENTS } from '../call/target.ts'
+import type { Waits } from '../call/waits.ts'
+import { Draft } from '../draft/draft.ts'
+import type { Outcome } from '../execute/executor.ts'
+import type { Answer, CallFrame } from '../messages/frames.ts'
+import { toFrame } from '../messages/remote-error.ts'
+import {
+  type Attempt,
+  compareAges,
+  NO,
+  nameOfAttempt,
+  type Participant,
+  type Step,
+  type Vote,
+  YES,
+} from '../messages/transaction-frames.ts'
+import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
+import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
+import { CONFLICT, type Failure, fatal, TransactionCalls } from '../transaction/calls.ts'
+import { OF_APP } from '../transaction/coordinator.ts'
+import {
+  aborted,
+  cannotTakePart,
+  HELD_PER_CHANGE,
+  hostIsFull,
+  LEASE_MS,
+  NESTED_SHARE,
+} from '../transaction/limits.ts'
+import { isStandIn } from '../type/actor-entry.ts'
+import { CREATE, DELETE, LOCK } from '../type/reserved.ts'
+import { mayCreate } from './absent.ts'
+import type { Execution, Later } from './execution.ts'
+import type { Job } from './jobs.ts'
+import type { LiveActorInit } from './live-actor-init.ts'
+import type { OutputGate } from './output-gate.ts'
+import type { EndClaim } from './services.ts'
+import { endOf, optionsOfAdminCall } from './system-calls.ts'
+import { Tentative } from './tentative.ts'
+
+/** Most branches are over before they first ask their coordinator. */
+const ASK_FIRST_MS = 100
+const ASK_MOST_MS = 500
+/** A claim waits for a rival between one and four times this long. Two transactions can each have a value that the other wants. */
+const RIVAL_MS = 100
+
+export interface BranchParts extends LiveActorInit {
+  readonly execution: Execution
+  readonly taskQueue: TaskQueueRunner
+  readonly gate: OutputGate
+  /** Runs a call that has its turn, unless it was answered before or is quarantined. */
+  readonly run: (job: Job) => Later
+  /** Calls that were held may have their turns. */
+  readonly pump: () => void
+  /** False once the object has begun to stop. */
+  readonly isActive: () => boolean
+}
+
+export class Branch {
+  readonly attempt: Attempt
+  readonly name: string
+  readonly changes: Tentative
+  /** Resolves when the turn is free again. */
+  readonly ended: Promise<void>
+  readonly #parts: BranchParts
+  readonly #token: string
+  readonly #found: Participant['found']
+  /** Stands for the branch among the actor's calls, so that moves and `mesh explain` see it. */
+  readonly #turn: Job
+  readonly #unlock: () => void
+  #phase: 'open' | 'voting' | 'prepared' | 'ended' = 'open'
+  /** The one call that may change the actor now. */
+  #writer: Job | undefined
+  /** The changes of the task queue that its method has made so far. */
+  #writerTasks: TaskQueueDraft | undefined
+  /** All methods that have run here, or still do. */
+  readonly #runs = new Map<Job, TransactionCalls>()
+  /** For copies of a call that the network delivers late. */
+  readonly #answers = new Map<string, Answer>()
+  /** The number of calls that were taken from the mailbox, and are not over. */
+  #busy = 0
+  #claiming: Promise<Vote> | undefined
+  #endClaim: EndClaim | undefined
+  #timer: { cancel(): void } | undefined
+  #stopWaiting: (() => void) | undefined
+  /** Settles `isAborted` of the prepared moves. */
+  #tellAborted: ((isAborted: boolean) => void) | undefined
+
+  /** `frame`: its first call. `waits`: those of the coordinator, if this actor is the root. */
+  constructor(parts: BranchParts, attempt: Attempt, frame: CallFrame, waits?: Waits) {
+    const { entry, log, jobs, services, execution } = parts
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const { by, n, root = OF_APP } = attempt
+    const id = { caller: by, n, path: LOCK }
+    this.attempt = attempt
+    this.name = nameOfAttempt(attempt)
+    this.changes = new Tentative(parts)
+    this.#parts = parts
+    this.#token = frame.absence ?? services.coordinator.steps.uniqueName()
+    this.#found = isStandIn(entry) ? 'absent' : log.absence ? 'provisional' : 'present'
+    this.#unlock = resolve
+    this.#turn = jobs.hold({ ...frame, id, method: LOCK, args: NO_ARGUMENTS, chain: [root], key: undefined })
+    this.#turn.lock = attempt.root ? { root: `${root}.${attempt.method}` } : {}
+    this.#turn.waits = waits ?? services.waits(entry.key)
+    // A deadlock with plain calls leads through this lock to the coordinator.
+    const awaited = { actor: entry.key, at: by, id, token: this.name }
+    if (waits === undefined) this.#stopWaiting = this.#turn.waits.add({ to: root, awaited }, false)
+    this.ended = execution.occupy(this.#turn, promise)
+    this.#watch(new Backoff(ASK_FIRST_MS, ASK_MOST_MS), services.clock.now() + LEASE_MS)
+  }
+
+  get isOver(): boolean {
+    return this.#phase === 'ended'
+  }
+  /** [reads-wait-for-outcome] */
+  get isVoting(): boolean {
+    return this.#phase === 'voting' || this.#phase === 'prepared'
+  }
+
+  has({ transaction }: CallFrame): boolean {
+    return transaction?.n === this.attempt.n && transaction.by === this.attempt.by
+  }
+
+  /** The actor as a participant, with that many writes. */
+  participant(writes: number): Participant {
+    const [actor, { changesKeys }] = [this.#parts.entry.key, this.changes]
+    return { actor, found: this.#found, token: this.#token, writes, ...(changesKeys && { changesKeys }) }
+  }
+
+  /** [vote-proves-lock] */
+  fits({ token, writes }: Pick<Participant, 'token' | 'writes'>): boolean {
+    return !this.isOver && token === this.#token && writes === this.changes.writes
+  }
+
+  // The lock
+
+  #watch(pause: Backoff, until: number): void {
+    const { clock, isGone } = this.#parts.services
+    this.#timer = clock.setTimer(pause.next(), () => {
+      if (isGone(this.attempt.by) || clock.now() >= until) return this.abortUnlessPrepared()
+      this.#watch(pause, until)
+      const [oldest] = this.#parts.jobs.joining.filter(({ frame }) => !this.has(frame))
+      this.#askCoordinator(oldest !== undefined && this.#yieldsTo(oldest))
+    })
+  }
+
+  /** [wound-wait]. An equal age is that of a later attempt. */
+  #yieldsTo({ frame }: Job): boolean {
+    return compareAges(frame.transaction!, this.attempt) <= 0
+  }
+
+  #askCoordinator(wound: boolean): void {
+    void this.#parts.services.coordinator.steps.isRunning(this.attempt, wound).then((isRunning) => {
+      if (!isRunning) this.abortUnlessPrepared()
+    })
+  }
+
+  /** [open-branch-may-end] */
+  abortUnlessPrepared(): void {
+    if (this.#phase !== 'prepared') this.abort() // [prepared-never-expires]
+  }
+
+  /** A call of some transaction has come into the mailbox. */
+  arrived(job: Job): void {
+    if (this.has(job.frame)) this.#pump()
+    else if (this.#phase === 'open' && this.#yieldsTo(job)) this.#askCoordinator(true)
+  }
+
+  // The calls
+
+  /** Runs a call that has left the mailbox. */
+  take(job: Job): void {
+    const { jobs, services, run } = this.#parts
+    const known = this.#answers.get(job.name)
+    if (known !== undefined) jobs.answer(job, known)
+    else void this.within(job, () => services.turns.take(() => run(job)))
+  }
+
+  /** Does the work of a call, or of the root. Meanwhile, no other write of the attempt begins. */
+  async within(job: Job, work: () => unknown): Promise<void> {
+    if (!this.#isRead(job.frame)) this.#writer = job
+    this.#busy++
+    try {
+      await work()
+    } finally {
+      this.#busy--
+      if (this.#writer === job) this.#writer = undefined
+      this.#pump()
+    }
+  }
+
+  #pump(): void {
+    const { jobs } = this.#parts
+    const mayBegin = ({ frame }: Job): boolean =>
+      this.has(frame) && (this.#writer === undefined || this.#isRead(frame))
+    const job = this.#phase === 'open' ? jobs.joining.find(mayBegin) : undefined
+    if (job !== undefined) {
+      jobs.dequeue(job)
+      this.take(job)
+      this.#pump()
+    }
+    // A stand-in is no lock. The vote finds out whether the actor is still absent.
+    else if (this.#found === 'absent' && this.#busy === 0) this.abort()
+  }
+
+  #isRead({ method }: CallFrame): boolean {
+    return method === LOCK || this.#parts.info.readOnly.has(method)
+  }
+
+  /** Runs a nested call, and answers it at once: the vote will wait for all that the answer depends on. */
+  async join(job: Job): Promise<void> {
+    const { entry, jobs, services } = this.#parts
+    const { frame } = job
+    const calls = new TransactionCalls({
+      steps: services.coordinator.steps,
+      attempt: frame.transaction!,
+      chain: [...frame.chain, entry.key],
+      seed: () => seedOf(frame),
+      waits: services.waits(entry.key),
+    })
+    job.cancellation.listen(() => calls.fail(CONFLICT))
+    const outcome = await this.perform(job, calls, job.arrivedAt + frame.leftMs * NESTED_SHARE)
+    const answer = outcome ? answerOf(outcome, calls) : failed(calls.failure!, calls)
+    this.#answers.set(job.name, answer)
+    jobs.answer(job, answer)
+  }
+
+  /** Runs the call on the tentative state, and adds its change to that. Resolves with undefined if the attempt has failed. */
+  async perform(job: Job, calls: TransactionCalls, deadline: number): Promise<Outcome | undefined> {
+    const { entry, log, taskQueue, execution, jobs, services } = this.#parts
+    const { changes } = this
+    const { frame, alarm } = job
+    this.#runs.set(job, calls)
+    if (this.#phase !== 'open') calls.fail(CONFLICT)
+    let [outcome, writes]: [Outcome | undefined, number] = [undefined, 0]
+    try {
+      if (calls.failure) return undefined
+      const [stored, isRead] = [changes.taskQueue, this.#isRead(frame) && !alarm]
+      const draft = isRead ? undefined : taskQueue.draft(alarm, stored)
+      if (draft) this.#writerTasks = draft
+      const [base, scope] = [changes.version, calls.begin(deadline)]
+      const own = this.#withoutMethod(frame, calls, draft?.changes)
+      outcome = own ?? (await execution.runJoined(job, { calls, base, stored, draft, scope }))
+      if (this.#phase !== 'open') calls.fail(CONFLICT) // A call of a lost run may return after the vote [vote-proves-lock].
+      if (outcome && calls.uncatchable && !('error' in outcome)) throw calls.uncatchable.error
+      const done = outcome && 'result' in outcome && !calls.failure ? outcome : undefined
+      if (done && draft && (done.patches || draft.changes.length > 0 || (log.absence && !changes.exists))) {
+        if (calls.attempt.isReadOnly) throw changedByRead(calls.attempt, entry.key, frame.method)
+        const bytes = done.patches?.length ?? 0
+        if (services.backlog.isFullFor(bytes + this.#turn.heldBytes)) throw hostIsFull(entry.key)
+        changes.add(frame, done.patches, draft.changes, (ms) => {
+          job.costMs += ms
+        })
+        jobs.addBytes(this.#turn, HELD_PER_CHANGE * bytes)
+        writes = 1
+      }
+    } catch (error) {
+      if (error instanceof TransactionLimitError) calls.fail(fatal(error))
+      outcome = { error: toFrame(error) }
+    }
+    if (this.#writer === job) this.#writerTasks = undefined
+    calls.add(this.participant(writes))
+    return calls.failure ? undefined : outcome
+  }
+
+  /** The outcome of a system call. Undefined for a method that may run; throws for one that may not. */
+  #withoutMethod(
+    frame: CallFrame,
+    calls: TransactionCalls,
+    tasks: TaskQueueChange[] = [],
+  ): Outcome | undefined {
+    const { entry, info } = this.#parts
+    const { exists, isDeleted } = this.changes
+    const { method } = frame
+    const done = (result: unknown): Outcome => ({ result: encode(result), patches: undefined, left: true })
+    if (method === LOCK) return done(exists && this.#found !== 'absent')
+    if (info.ownState || info.isolation) {
+      const why = info.ownState ? 'keeps its state in its own fields' : 'runs in a worker'
+      calls.fail(fatal(cannotTakePart(`${entry.key}, which ${why},`, 'Use ref.send, or call it outside')))
+      throw calls.failure!.error
+    }
+    if (isDeleted && mayCreate(info, frame))
+      throw cannotTakePart(`Creating ${entry.key} again after its deletion`, 'Reset its state instead')
+    const seesFirstState = info.readOnly.has(method) && !frame.mustExist && !isDeleted
+    const mayRunUncreated = mayCreate(info, frame) || (seesFirstState && info.hasStandIns)
+    // Its creating call may be waiting for a read of it.
+    if (!exists && !mayRunUncreated && !(seesFirstState && frame.chain.includes(entry.key)))
+      throw notFound(entry.key, info.creates, isDeleted)
+    if (method === CREATE && exists) throw new BadInputError(`${entry.key} exists, so it can't be created`)
+    if (method === DELETE) tasks.push(['deleted', optionsOfAdminCall(frame).keepName])
+    return frame.system ? done(undefined) : undefined
+  }
+
+  // The commit
+
+  /** Answers a step of this branch's attempt. */
+  vote(step: Step): Vote | Promise<Vote> {
+    if (step.kind === 'rows') return { ...YES, rows: this.#rows(step) }
+    if (!('token' in step) || !this.fits(step)) return NO
+    if (step.kind === 'claim') {
+      this.#claiming ??= this.#claim(step.partners)
+      return this.#claiming
+    }
+    if (step.kind === 'prepare') this.#prepare(step.primary)
+    else this.abortUnlessPrepared()
+    const { log, gate } = this.#parts
+    // A record proves by itself that this peer was still the owner.
+    const proof = step.kind === 'prepare' ? log.whenDurable(log.sequence) : gate.confirmed(log.sequence)
+    return proof.then(() => YES)
+  }
+
+  #rows(asked: Extract<Step, { kind: 'rows' }>): Uint8Array | undefined {
+    if (this.#writer && this.#writerTasks?.changes.some(([kind]) => kind === 'deleted'))
+      return encodeEntries(new Map())
+    const draft = this.#writer && this.#runs.get(this.#writer)?.draft
+    return this.changes.rows(
+      asked,
+      draft instanceof Draft && !draft.isOver ? (draft.state as object) : undefined,
+    )
+  }
+
+  async #claim(partners: readonly ActorKey[]): Promise<Vote> {
+    const { entry, services } = this.#parts
+    const { keys } = this.changes
+    const added = addedIn(keys)
+    if (added.length > 0)
+      this.#endClaim = await services.indexing.claim(entry.key, added, {
+        isWanted: () => !this.isOver,
+        isPatient: false,
+        awaitMove: () => Object.assign(this.#turn, { awaitsMove: true }),
+        partners: partners.filter((each) => typeOfActor(each) === typeOfActor(entry.key)).map(nameOfActor),
+        rivalMs: RIVAL_MS + (hash53(this.#token) % (3 * RIVAL_MS)),
+      })
+    if (this.isOver) this.#endClaim?.(undefined)
+    const all = keys.flatMap(({ index, all }) => all.map((key) => `${index.title} ${key}`))
+    return this.isOver ? NO : { ...YES, keys: all }
+  }
+
+  /** Throws DiskFullError. */
+  beginVoting(): void {
+    this.changes.checkRoom()
+    this.#phase = 'voting'
+    this.#stopWaiting?.()
+  }
+
+  #prepare(primary: ActorKey): void {
+    if (this.#phase === 'prepared') return
+    const { entry, log, delegate, services } = this.#parts
+    const { method, moves } = this.changes
+    // The entry of a primary is never applied. It only makes indexes wait [lock-orders-queries].
+    const { patches, tasks } = primary === entry.key ? { patches: undefined, tasks: [] } : this.changes
+    this.beginVoting()
+    this.#phase = 'prepared'
+    this.#turn.lock = { ...this.#turn.lock, primary }
+    this.#timer?.cancel() // [prepared-never-expires]
+    const prepared: PreparedEntry = { attempt: this.name, primary, patches, tasks, method, moves }
+    log.commit(undefined, undefined, [['prepared', prepared]], false, '#transaction prepare')
+    if (moves !== undefined) {
+      const { promise: isAborted, resolve } = Promise.withResolvers<boolean>()
+      this.#tellAborted = resolve
+      services.indexing.ranges.add(entry.key, moves, { attempt: this.attempt, isAborted })
+    }
+    delegate.preparedChanged()
+  }
+
+  /** Ends the branch without a change. A prepared one only after its primary has said so. */
+  abort(): void {
+    if (this.isOver) return
+    const { log, execution } = this.#parts
+    const isPrepared = this.#phase === 'prepared'
+    if (isPrepared) log.commit(undefined, undefined, [['resolved']], false, '#transaction abort')
+    // [first-success-creates]. The root's method may run again, and a throw of it has the same effect.
+    const isOfRoot = this.attempt.root === this.#parts.entry.key
+    if (log.absence === 'provisional' && log.taskQueue.callCount === 0 && !isOfRoot)
+      execution.recordOwn(undefined, endOf(log), '#transaction abort')
+    this.#tellAborted?.(true)
+    this.end(false)
+  }
+
+  /** Applies the prepared change. */
+  commit(): void {
+    const { log, execution } = this.#parts
+    execution.recordPrepared(log.taskQueue.prepared!)
+    this.end(true)
+  }
+
+  /** Frees the turn, and writes nothing. A prepared entry stays in the log. */
+  end(isCommitted: boolean): void {
+    if (this.isOver) return
+    const { log, jobs, delegate } = this.#parts
+    if (this.#phase === 'prepared') delegate.preparedChanged()
+    this.#phase = 'ended'
+    this.#timer?.cancel()
+    this.#stopWaiting?.()
+    this.#tellAborted?.(false)
+    this.#endClaim?.(log) // [intent-outlasts-write]
+    for (const [job, calls] of this.#runs) {
+      calls.isCommitted = isCommitted
+      if (job.runsSince !== undefined) calls.fail(CONFLICT)
+    }
+    jobs.drop(this.#turn)
+    this.#unlock()
+  }
+}
+
+const answerOf = (outcome: Outcome, calls: TransactionCalls): Answer =>
+  'error' in outcome
+    ? { kind: 'error', error: outcome.error, report: calls.report() }
+    : { kind: 'result', result: outcome.result, report: calls.report() }
+
+/** The answer for a call whose attempt cannot commit. */
+export function failed({ setback, obstacle, error }: Failure, calls?: TransactionCalls): Answer {
+  const { participants = [], workMs = 0 } = calls?.report() ?? {}
+  const report = { participants, workMs, setback, ...(obstacle && { obstacle }) }
+  return { kind: 'error', error: toFrame(error ?? aborted()), report }
+}
+
+const changedByRead = ({ root }: Attempt, actor: ActorKey, method: string): Error =>
+  new StateError(
+    `${actor}.${method} changes its actor, but the transaction of ${root} is in readOnly. Take it out of that list`,
+  )

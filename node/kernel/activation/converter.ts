@@ -1,0 +1,238 @@
+// Stores the state of one actor in the shape of its class (ADR 0070).
+//
+// Say that a release adds `token: randomUUID()`. The pass, an index, the feed and a call may all meet the old state at the
+// same moment. If each converted it for itself, the actor would have four tokens. So they all come here, the first one writes
+// a record, and the others find nothing left to do.
+//
+// - [converted-once] Nobody sees a converted state before it is in the log. A conversion that another change has overtaken
+//   is discarded.
+// - [unfit-state-stays] A state that cannot be converted stays as it is, and gets a notice. Only its own actor waits.
+// - [skipped-state-returns] A feed passes over such a state, and only a change would bring it again. But after a rollback, it
+//   may fit without one. So it is marked, and removing that mark is a change.
+// - [sleeps-downgraded] While a type is being downgraded, its actors still run in the newer version. Each is converted
+//   back whenever it leaves memory, so a state that the pass has seen asleep stays in the older one.
+
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import { encode, NO_PATCH } from '../../../checkpoint/records/codec.ts'
+import { isEnding } from '../../../checkpoint/records/records.ts'
+import { reasonOf } from '../../../checkpoint/store/errors.ts'
+import { versionAt } from '../../../mesh/capabilities.ts'
+import { downgradeTarget } from '../../../mesh/registry/migrations.ts'
+import { MOST_LOST } from '../../../mesh/registry/poison-checks.ts'
+import { runAppCode, startOf } from '../call/app-code.ts'
+import { additions, type Fields } from '../draft/new-fields.ts'
+import {
+  completed,
+  inCurrentVersion,
+  inOlderVersion,
+  SKIPPED,
+  type Stored,
+  SuspectedState,
+  UnfitState,
+} from '../execute/migration.ts'
+import { quarantinedState } from '../execute/shapes.ts'
+import { isA } from '../messages/thrown.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import type { ActivationLog } from './activation-log.ts'
+import { quarantineReason, START } from './poison-checks.ts'
+import type { HostServices } from './services.ts'
+import { TakenBack } from './shard-reports.ts'
+
+/** `why`: the state is unfit, for that reason. `isSuspected`: see {@link SuspectedState}. */
+export type Conversion = 'unchanged' | 'converted' | { readonly why: string; readonly isSuspected: boolean }
+
+/** Makes the object of a start with these encoded arguments, and resolves with its initial state. */
+type Construct = (init: Uint8Array | undefined) => Promise<object>
+
+export class Converter {
+  readonly #info: TypeInfo
+  readonly #services: HostServices
+  readonly #log: ActivationLog
+  readonly #resolved: () => Promise<void>
+  /** A start is between its first look at the state and its record. */
+  #start: Promise<unknown> | undefined
+  /** The last record that has changed the shape. */
+  #stored: readonly [ActorLog, sequence: number] | undefined
+
+  /** `resolved` resolves when the log has no prepared transaction. */
+  constructor(info: TypeInfo, services: HostServices, log: ActivationLog, resolved: () => Promise<void>) {
+    this.#resolved = resolved
+    this.#info = info
+    this.#services = services
+    this.#log = log
+  }
+
+  /** For a start [start-is-a-change]. Rejects with UnfitState, or like `construct`. */
+  starting(log: ActorLog, construct: Construct, signal: AbortSignal): Promise<ActorLog> {
+    const start = this.#convertForStart(log, construct, signal)
+    const ended = start.catch(() => {})
+    this.#start = ended
+    return start.finally(() => {
+      if (this.#start === ended) this.#start = undefined
+    })
+  }
+
+  /** Resolves when the shape that the running object has is acknowledged. */
+  async started(): Promise<void> {
+    const [log, sequence = 0] = this.#stored ?? []
+    await log?.whenDurable(sequence)
+  }
+
+  async #convertForStart(log: ActorLog, construct: Construct, signal: AbortSignal): Promise<ActorLog> {
+    const [info, { mesh, reports, makeRef }, { entry }] = [this.#info, this.#services, this.#log]
+    const { peers, shards } = mesh.registry!
+    // One state that no peer can read must not leave its whole shard without an owner, or undo a downgrade.
+    if (
+      log.version > info.version &&
+      shards.types.get(info.name)?.downgradeTo === undefined &&
+      peers.values().some((peer) => !peer.leaving && versionAt(peer, info.name) >= log.version)
+    )
+      await reports.announce(entry, log.version, signal)
+    const migrated = this.#asStart(() => inCurrentVersion(info, log, makeRef))
+    const initial = await construct(migrated.init)
+    const next = this.#asStart(() => completed(info, log, migrated, initial))
+    // The registry learns the version first. Otherwise the shard could get an owner that cannot read its newest record
+    // [owner-can-read-state].
+    await reports.announce(entry, info.version, signal)
+    if (next !== log) this.#store(log, next)
+    return log
+  }
+
+  /**
+   * For an actor without an object: no hook runs, and nothing becomes due. `signal` is aborted when nothing may be written any more.
+   */
+  async sleeping(object: () => 'none' | 'starting' | 'live', signal: AbortSignal): Promise<Conversion> {
+    const [info, { shapes, reports, poisonChecks }] = [this.#info, this.#services]
+    for (;;) {
+      while (this.#start !== undefined) await this.#start
+      signal.throwIfAborted()
+      const { living: log, entry } = this.#log
+      if (log === undefined || isEnding(log) || object() === 'live') return 'unchanged'
+      if (log.taskQueue.prepared) {
+        await this.#resolved() // [prepared-state-stays]
+        continue
+      }
+      const [to, { changed }] = [this.#downgradeTo, log]
+      if (to !== undefined && object() === 'starting')
+        return log.version > to && this.#isQuarantined ? this.#quarantined() : 'unchanged'
+      // Arguments may bring fields that other actors do not have.
+      if (to === undefined ? log.init === undefined && shapes.fits(info, log) : log.version <= to)
+        return this.#fit('unchanged')
+      // [converted-once]
+      const isOvertaken = (): boolean =>
+        signal.aborted ||
+        log !== this.#log.living ||
+        log.changed !== changed ||
+        this.#start !== undefined ||
+        object() === 'live' ||
+        this.#downgradeTo !== to
+      const isSuspect = poisonChecks.isSuspectStart(entry, false)
+      const endPoisonCheck = isSuspect ? await poisonChecks.begin(entry, START) : undefined
+      if (isSuspect && endPoisonCheck === undefined) return this.#quarantined()
+      if (to !== undefined) {
+        const conversion = isOvertaken() || object() === 'starting' ? undefined : this.#takeBack(log, to)
+        endPoisonCheck?.()
+        if (conversion === undefined) continue
+        return conversion
+      }
+      const next = await shapes
+        .previewFor(info, startOf(entry.key), log)
+        .catch((error: unknown) => this.#unfit(error))
+        .finally(() => endPoisonCheck?.())
+      if ('why' in next) return next
+      if (next === log) return this.#fit('unchanged')
+      try {
+        await reports.announce(entry, info.version, signal) // [owner-can-read-state]
+      } catch (error) {
+        if (isA(error, TakenBack)) continue
+        throw error
+      }
+      if (isOvertaken()) continue
+      const { wakeAt } = log
+      this.#store(log, next)
+      log.wakeAt = wakeAt // So it needs no second record to fall asleep.
+      return this.#fit('converted')
+    }
+  }
+
+  /** [sleeps-downgraded]. For an actor that leaves memory. */
+  downgrade(): void {
+    const [to, log] = [this.#downgradeTo, this.#log.living]
+    if (to === undefined || log === undefined || isEnding(log) || log.taskQueue.prepared) return
+    if (log.version <= to) this.#fit('unchanged')
+    else if (this.#isQuarantined) this.#quarantined()
+    else this.#takeBack(log, to)
+  }
+
+  #takeBack(log: ActorLog, to: number): Conversion {
+    let older: Stored
+    try {
+      older = this.#asStart(() => inOlderVersion(this.#info, log, to, this.#services.makeRef))
+    } catch (error) {
+      return this.#unfit(error)
+    }
+    this.#store(log, older)
+    return this.#fit('converted')
+  }
+
+  /** [skipped-state-returns] */
+  markSkipped(): void {
+    const log = this.#log.living
+    if (log === undefined || isEnding(log) || log.taskQueue.prepared || log.fields.includes(SKIPPED)) return
+    const { state, version, fields, init } = log
+    this.#store(log, { state, version, fields: [...fields, SKIPPED], init })
+  }
+
+  /** The other states of its type must not wait for that one. */
+  unreadable(error: unknown): Conversion {
+    return this.#unfit(new UnfitState(`its records cannot be read: ${reasonOf(error)}`))
+  }
+
+  get #downgradeTo(): number | undefined {
+    return downgradeTarget(this.#services.mesh.registry!, this.#info.name, this.#info.version)
+  }
+
+  #asStart<Result>(work: () => Result): Result {
+    const { entry } = this.#log
+    const strayed = (error: unknown) => this.#services.strayed(entry, error)
+    return runAppCode({ strayed, origin: startOf(entry.key) }, work)
+  }
+
+  #fit(conversion: Conversion): Conversion {
+    const [{ reports }, { entry, living }] = [this.#services, this.#log]
+    void reports.fit(entry)
+    if (living?.isHalted) void reports.status(entry, living)
+    return conversion
+  }
+
+  get #lostWithStart(): number {
+    return this.#services.poisonChecks.lostWith(this.#log.entry, () => START)
+  }
+
+  get #isQuarantined(): boolean {
+    return this.#lostWithStart >= MOST_LOST
+  }
+
+  #quarantined(): Conversion {
+    return this.#unfit(quarantinedState(this.#lostWithStart, quarantineReason(this.#log.entry, START)))
+  }
+
+  /** [unfit-state-stays] */
+  #unfit(error: unknown): Exclude<Conversion, string> {
+    if (!isA(error, UnfitState)) throw error
+    const { reports, warn } = this.#services
+    if (reports.unfit(this.#log.entry, error.message))
+      warn(this.#log.entry, 'a state cannot be converted', error)
+    return { why: error.message, isSuspected: isA(error, SuspectedState) }
+  }
+
+  /** New fields are a small write, however large the state is. */
+  #store(log: ActorLog, next: Stored): void {
+    const observed = this.#services.indexing.ranges.observe(this.#log.entry.key, log, true)
+    if (next.version !== log.version) log.migrate(next)
+    else if (next.state === log.state) log.migrate(next, NO_PATCH)
+    else log.migrate(next, encode(additions(log.state as Fields, next.state as Fields)))
+    this.#stored = [log, log.sequence]
+    observed?.()
+  }
+}

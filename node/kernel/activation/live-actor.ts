@@ -1,0 +1,734 @@
+// A live actor has an object at its owner, for one incarnation and epoch. It takes its calls from jobs.ts, execution.ts
+// runs them, and output-gate.ts sends the answers. The rules are for all four.
+//
+// A call whose method returns no promise runs, and its record goes to the log, before `receive` returns, unless it has
+// to wait for its turn (turns.ts). `Later` marks what may take longer.
+//
+// - [one-write-at-a-time] Writes run one at a time, each on a draft of the state that the previous one left. The next
+//   one starts when the previous one has returned, not when its record is acknowledged.
+// - [durable-before-output] No result, error or outgoing call leaves before the state that it saw is acknowledged
+//   [output-gate]. A call without a record of its own asks a quorum to confirm that the journal was still unsealed after
+//   the call arrived. So a deposed host answers nothing.
+// - [retry-joins-call] A call that is running or waiting is never started again: a retry attaches to it. Otherwise it
+//   takes effect twice.
+// - [cache-unwritten-answers] An error, or a result without a change, is remembered until the caller has it. So a copy
+//   of the call cannot run after its caller had an answer. Only a passivated actor has these answers in a record. At a
+//   new owner the call may run again, on a state that it did not change.
+// - [cancel-when-nobody-waits] A call is cancelled when nobody waits for it any more: its callers have cancelled it, or
+//   their time is over. If it has not started, it never starts. If it runs, it gets a signal, and has its effect if it
+//   returns within a grace period. Otherwise it is dropped, so it cannot block its actor.
+// - [relaxed-only-to-caller] Under a relaxed policy a call may be answered before its record is written, as long as
+//   only its caller knows of it (checkpoints.ts). Whatever leaves to others waits as usual, and everything before it is
+//   written first.
+// - [failure-ends-one-call] Whatever fails while a call runs or is answered ends that call only, and the next one runs.
+//   The call ends with the error. If it has a record already, this live actor ends, and its successor has the answer
+//   from the log.
+// - [drain-before-leaving] An actor that has to leave begins no more writes, and answers reads until the running writes
+//   have returned. Reads then get `LAST_READS_MS`, after which they start again at the next owner.
+
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import { isEnding } from '../../../checkpoint/records/records.ts'
+import type { AlarmEntry } from '../../../checkpoint/records/task-queue.ts'
+import type { WorkflowHead } from '../../../checkpoint/records/workflows.ts'
+import { invariant } from '../../../mesh/invariant.ts'
+import { outside } from '../../api/running-call.ts'
+import { checkChange } from '../../modules/queries/index-checks.ts'
+import type { WatchWork } from '../../modules/watches/live-query.ts'
+import { runWatched, type WatchedParts } from '../../modules/watches/watched-run.ts'
+import { WorkflowRuns } from '../../modules/workflows/runs.ts'
+import { sleep, within } from '../../ports/timing.ts'
+import { notFound, recreated, wasStopped } from '../call/call-errors.ts'
+import type { Executor } from '../execute/executor.ts'
+import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
+import { errorAnswer, refusal } from '../messages/frames.ts'
+import { plainError, textOf } from '../messages/remote-error.ts'
+import { MOVE_PAUSE_MS } from '../task-queue/limits.ts'
+import { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
+import { isStandIn } from '../type/actor-entry.ts'
+import { DELETE, RESTORE } from '../type/reserved.ts'
+import { checkMethod } from '../type/type-info.ts'
+import { isStoppedFor, mayCreate, ownSenderOf } from './absent.ts'
+import { AnsweredCalls, rememberedAnswer, storedError } from './answered-calls.ts'
+import { tooManyAnswers } from './backlog.ts'
+import type { Branch } from './branch.ts'
+import { isFromTaskQueue, isSend } from './callers.ts'
+import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from './drain.ts'
+import { EnteredCalls } from './entered-calls.ts'
+import { Execution, type Later } from './execution.ts'
+import { convertFor } from './held-work.ts'
+import type { Hook, HookControl } from './hooks.ts'
+import { type Job, type Jobs, MOVING, TOO_LATE } from './jobs.ts'
+import { answerByKey, ifNoRoom } from './keyed-calls.ts'
+import type { LiveActorInit } from './live-actor-init.ts'
+import { OutputGate, once } from './output-gate.ts'
+import { mayOvertake, Overtaking } from './overtaking.ts'
+import { answerToRerun, withFirstKey } from './reruns.ts'
+import { isSuspect, registerSuspect, workflowPoisonChecks } from './suspects.ts'
+import { endOf, isAdminCall } from './system-calls.ts'
+import { Transactions } from './transactions.ts'
+
+/** Sends and alarms have no time limit. A restore waits this long for a method, and then interrupts it. */
+const HANGING_MS = 10_000
+
+const INTERRUPTED: Answer = { kind: 'lost', why: 'the actor is moving' }
+
+/** An object goes through these in order, and may skip some. */
+const STAGES = [
+  /** `onActivate` runs. */
+  'starting',
+  'serving',
+  /** Queued calls are left for the next object. Watches and workflows go on. */
+  'paused',
+  /** Only reads begin, until the last write returns [drain-before-leaving]. */
+  'draining',
+  'stopped',
+  /** What still runs has no effect [dropped-object-is-silent]. */
+  'discarded',
+] as const
+type Stage = (typeof STAGES)[number]
+
+export class LiveActor {
+  readonly log: ActorLog
+  readonly taskQueue: TaskQueueRunner
+  /** Undefined until the actor has a workflow. */
+  workflows: WorkflowRuns | undefined
+  /** Its thread computes for a call that was given up, and would not get to `onDeactivate`. */
+  isBlocked = false
+  readonly #init: LiveActorInit
+  readonly #jobs: Jobs
+  readonly #gate: OutputGate
+  readonly #answeredCalls: AnsweredCalls
+  readonly #execution: Execution
+  /** Made on demand. */
+  #knownEntered: EnteredCalls | undefined
+  #knownTransactions: Transactions | undefined
+  #knownOvertaking: Overtaking | undefined
+  #stage: Stage = 'starting'
+  /** `taken` while work runs in a turn, or waits for the event loop. */
+  #turn: 'taken' | 'free' = 'free'
+  /** Called whenever a method has returned. */
+  #returned: (() => void) | undefined
+  /** Work of workflows and watches that needs a turn. It alternates with the calls. Made on demand. */
+  #between: (() => Promise<void>)[] | undefined
+  #lastTurn: 'call' | 'between' = 'call'
+  /** The call that goes on from a checkpoint, until it has its turn. */
+  #resumed: Job | undefined
+  #watchedRuns = 0
+
+  constructor(init: LiveActorInit) {
+    this.#init = init
+    this.log = init.log
+    this.#jobs = init.jobs
+    this.#gate = new OutputGate(init)
+    this.#answeredCalls = new AnsweredCalls(init, this.#gate)
+    const resumed = init.log.taskQueue.workflows.heads
+    this.taskQueue = new TaskQueueRunner(
+      init,
+      (frame, alarm) => this.#runAlarm(frame, alarm),
+      () => this.#makeWorkflows(resumed),
+      () => init.delegate.deleted(),
+    )
+    this.#execution = new Execution({
+      ...init,
+      taskQueue: this.taskQueue,
+      answeredCalls: this.#answeredCalls,
+      entered: () => this.#entered,
+      isMoving: () => this.#stage === 'draining' || this.#shardDrain !== undefined,
+      parked: () => this.#leaveParked(),
+      transact: (job) => this.#transactions.run(job),
+      inTurn: (work) => this.#inTurn(work),
+      readAgain: (job) => this.#readAgain(job),
+      gate: this.#gate,
+      isOver: () => this.#isOver,
+      returned: () => this.#returned?.(),
+      stateChanged: () => this.workflows?.stateChanged(),
+    })
+  }
+
+  get #entered(): EnteredCalls {
+    this.#knownEntered ??= new EnteredCalls(this.#init, this.taskQueue, {
+      receive: (frame, reply, isFromCheckpoint) =>
+        isFromCheckpoint ? this.#resume(frame, reply) : this.receive(frame, reply),
+      inTurn: (work) => this.#inTurn(work),
+      commit: (changes) => this.#execution.recordOwn(undefined, changes, '#dead letter'),
+    })
+    return this.#knownEntered
+  }
+
+  get #transactions(): Transactions {
+    this.#knownTransactions ??= new Transactions({
+      ...this.#init,
+      execution: this.#execution,
+      taskQueue: this.taskQueue,
+      gate: this.#gate,
+      run: (job) => outside(() => this.#run(job)),
+      pump: () => this.pump(),
+      isActive: () => this.#isActive,
+    })
+    return this.#knownTransactions
+  }
+
+  /** Undefined unless the reads of this class overtake a long method. */
+  get #overtaking(): Overtaking | undefined {
+    if (!mayOvertake(this.#init.info)) return undefined
+    this.#knownOvertaking ??= new Overtaking(
+      this.#init.services.clock,
+      () => this.isReadable && (this.executor.isComputing || this.#jobs.turn?.checkpoints !== undefined),
+    )
+    return this.#knownOvertaking
+  }
+
+  /** The transaction that has the actor's turn. */
+  get branch(): Branch | undefined {
+    return this.#knownTransactions?.branch
+  }
+
+  #makeWorkflows(resumed: readonly WorkflowHead[]): WorkflowRuns {
+    const { entry, info, services } = this.#init
+    const failed = (error: unknown): void => this.#workflowFailed(error)
+    this.workflows = new WorkflowRuns(
+      {
+        ...this.#init,
+        taskQueue: this.taskQueue,
+        services: services.taskQueue,
+        events: services.events,
+        warn: (text, error) => services.warn(entry, text, error),
+        waits: () => services.waits(entry.key),
+        pause: services.slicing.pause,
+        takeTurn: (work) => outside(() => queueMicrotask(() => this.#takeTurn(() => work().catch(failed)))),
+        commit: (...change) => {
+          const recorded = this.#execution.recordOwn(...change)
+          this.#jobs.owner.used?.()
+          return recorded
+        },
+        check: (change) => checkChange(this.#init, { ...change, by: 'workflow', isPatient: true }),
+        movesFor: (method) => services.elsewhere.moveFor(entry, info, method) !== undefined,
+        converting: (work, convert) => convertFor(services, entry, work, convert),
+        beginPoisonCheck: workflowPoisonChecks(this.#init),
+      },
+      resumed,
+    )
+    return this.workflows
+  }
+
+  #workflowFailed(error: unknown): void {
+    if (this.#isActive) this.#init.lost(`a workflow could not go on: ${textOf(error)}`)
+  }
+
+  /** Never goes back: a drain may end after its object was discarded. */
+  #advance(stage: Stage): void {
+    if (STAGES.indexOf(stage) > STAGES.indexOf(this.#stage)) this.#stage = stage
+  }
+  get #isServing(): boolean {
+    return this.#stage === 'serving'
+  }
+  get #isActive(): boolean {
+    return this.#isServing || this.#stage === 'paused'
+  }
+  get #isOver(): boolean {
+    return this.#stage === 'discarded'
+  }
+
+  get restored(): boolean {
+    return this.#init.restored
+  }
+  get executor(): Executor {
+    return this.#init.executor
+  }
+  get isSpoiled(): boolean {
+    return this.#execution.isSpoiled
+  }
+
+  /** Runs a hook if the class has it, and records its change. */
+  runHook(hook: Hook, control: HookControl): Promise<void> {
+    return this.#execution.runHook(hook, control)
+  }
+
+  /** The running reads and steps. */
+  reads(): readonly object[] {
+    const { readOnly } = this.#init.info
+    const reads = this.#jobs.running().filter(({ frame }) => readOnly.has(frame.method))
+    return [...reads, ...(this.workflows?.attempts ?? [])]
+  }
+
+  /** Whether watches can read its state. */
+  get isReadable(): boolean {
+    return this.#isActive && !this.isSpoiled
+  }
+
+  /** Whether a watched method runs, or waits for an input. */
+  get runsWatches(): boolean {
+    return this.#watchedRuns > 0
+  }
+
+  /** A move now would interrupt a long call or a step. */
+  get isBusy(): boolean {
+    if (this.workflows?.attempts.length) return true
+    const since = this.#init.services.clock.now() - LONG_CALL_MS
+    return this.#jobs.running().some((job) => job.runsSince! < since)
+  }
+
+  /** Waiting calls may never get their turn: a spoiled object has to be replaced first, or a method has run for long. */
+  get mayHang(): boolean {
+    const now = this.#init.services.clock.now()
+    return this.isSpoiled || now - (this.#jobs.turn?.runsSince ?? now) >= HANGING_MS
+  }
+
+  /** Whether the actor has been idle since `time`. Pending alarms do not count, because they wake it. */
+  isIdleSince(time: number, isUrgent = false): boolean {
+    if (this.#knownEntered?.finisher.isQuiet === false || this.runsWatches) return false
+    const isBusy = this.#jobs.size > 0 || this.#execution.running > 0 || this.#turn === 'taken'
+    return this.#jobs.usedAt <= time && !isBusy && this.taskQueue.isQuiet(isUrgent)
+  }
+
+  /** Starts serving, queued calls first. All earlier records are written, or about to be. */
+  serve(): void {
+    const jobs = this.#jobs
+    this.#gate.begin()
+    invariant(this.#stage === 'starting', '[one-object]: an object begins to serve only once')
+    this.#advance('serving')
+    jobs.touch()
+    const waiting = jobs.takeAll()
+    const retries = [...this.log.taskQueue.calls()].flatMap(
+      ({ progress, isInterrupted }) => (!isInterrupted && progress && jobs.find(progress.call)) || [],
+    )
+    for (const job of retries) this.#recheck(job)
+    // Unfinished calls have called other actors, so they run first, on the same state [enqueued-call-finishes].
+    if (this.log.taskQueue.callCount > 0) this.#entered.finisher.resume()
+    for (const job of waiting) if (!retries.includes(job)) this.#recheck(job)
+    this.taskQueue.start()
+    if (!this.log.taskQueue.hasOnlyAlarms) jobs.owner.used?.() // Runs and deliveries have a weight.
+  }
+
+  /** The call was queued before deduplication was possible [recheck-queued-calls]. An earlier one may have ended this object. */
+  #recheck(job: Job): void {
+    const jobs = this.#jobs
+    const reply: Reply = (answer) => jobs.answer(job, answer)
+    if (!this.#isServing || isEnding(this.log)) jobs.queue(job)
+    else if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job)
+  }
+
+  /** Runs a call from its last checkpoint, whatever has become of its caller [checkpointed-call-outlives-caller]. */
+  #resume(frame: CallFrame, resumedBy: Reply): void {
+    const retry = this.#jobs.find(frame.id)
+    if (retry !== undefined) return void this.#prefer(retry, resumedBy)
+    const refused = this.#refusalOf(frame)
+    if (refused !== undefined) return resumedBy(refused)
+    const isOwn = ownSenderOf(frame) === this.#init.entry.incarnation
+    const alarm = isOwn ? this.log.taskQueue.alarmList.find(({ n }) => n === frame.id.n) : undefined
+    const job = this.#jobs.add(frame, resumedBy, alarm, true)
+    job?.replies.clear()
+    this.#accept(job && this.#prefer(job, resumedBy))
+  }
+
+  #prefer(job: Job, resumedBy: Reply): Job {
+    job.resumedBy = resumedBy
+    this.#resumed = job
+    return job
+  }
+
+  /** [call-moves-at-checkpoint]. In a hashed shard, the call keeps its turn until all actors leave. */
+  #leaveParked(): void {
+    if (this.#stage === 'draining' && this.#jobs.turn?.isParked) this.giveUp(MOVING, INTERRUPTED)
+  }
+
+  /** For a call that neither waits nor runs here yet. */
+  receive(frame: CallFrame, reply: Reply): void {
+    if (!this.#answersAtOnce(frame, reply)) this.#accept(this.#jobs.add(frame, reply))
+  }
+
+  /** Does the work of watches: beside the calls like a read, or in a turn [own-state-is-exclusive]. */
+  forWatches(work: WatchWork): Promise<void> {
+    const go = (overtakes = false): Promise<void> => {
+      const parts: WatchedParts = {
+        ...this.#init,
+        mayRead: () => this.isReadable,
+        spoil: () => this.#execution.spoil(),
+        overtakes,
+      }
+      return work(
+        (feed, reading) => {
+          this.#watchedRuns++
+          return runWatched(parts, feed, reading).finally(() => this.#watchedRuns--)
+        },
+        (record) => this.log.whenDurable(record),
+      )
+    }
+    if (this.branch?.isVoting) return this.branch.ended.then(() => go()) // [reads-wait-for-outcome]
+    if (!this.#init.info.ownState || this.#isOver) return go()
+    return new Promise((resolve, reject) => {
+      const inTurn = (): Promise<void> => go().then(resolve, reject)
+      this.#takeTurn(inTurn)
+      this.#overtaking?.add({
+        isWaiting: () => this.#between!.includes(inTurn),
+        overtake: () => {
+          this.#between = this.#between!.filter((other) => other !== inTurn)
+          go(true).then(resolve, reject)
+        },
+      })
+    })
+  }
+
+  #inTurn(work: () => void): void {
+    this.#takeTurn(async () => (this.#isActive ? work() : undefined))
+  }
+
+  #takeTurn(work: () => Promise<void>): void {
+    this.#between ??= []
+    this.#between.push(work)
+    this.pump()
+  }
+
+  /** Stops taking calls. Queued runs of the task queue are dropped, because the next object schedules them again. */
+  pause(): void {
+    this.#advance(this.#stage === 'starting' ? 'stopped' : 'paused')
+    for (const job of [...this.#jobs.waiting])
+      if (job.alarm !== undefined || isFromTaskQueue(job.frame.id)) this.#jobs.answer(job, MOVING)
+  }
+
+  /** For an object in which nothing runs any more. */
+  end(): void {
+    this.#advance('stopped')
+    this.taskQueue.stop()
+    this.#knownEntered?.finisher.stop()
+    this.executor.end()
+  }
+
+  /** Begins no more writes. Resolves when nothing runs any more [drain-before-leaving]. */
+  async drain(): Promise<void> {
+    this.taskQueue.stop()
+    if (this.#isOver) return
+    this.#advance('draining')
+    this.executor.notify(true)
+    this.#leaveParked()
+    await this.#until(() => this.#execution.writing === 0)
+    this.#advance('stopped')
+    const over = this.#until(() => this.#execution.running === 0)
+    const leftMs = ({ runsSince }: Job): number => this.#shardDrain?.leftForRead(runsSince!) ?? LAST_READS_MS
+    const graceMs = this.#jobs.running().reduce((most, job) => Math.max(most, leftMs(job)), 0)
+    await within(this.#init.services.clock, over, graceMs, undefined)
+    this.#jobs.interrupt('the actor is moving')
+  }
+
+  #until(isOver: () => boolean): Promise<void> {
+    return new Promise((resolve) => {
+      this.#returned = () => {
+        if (isOver() || this.#isOver) resolve()
+      }
+      this.#returned()
+    })
+  }
+
+  /**
+   * Discards what runs here: it can make no calls, and nobody waits for it. Earlier records stay in the log. `begun`
+   * answers the callers of running methods.
+   */
+  abandon(answer: Answer, begun = answer, isLost = false): void {
+    this.giveUp(answer, begun, isLost)
+    this.executor.end()
+  }
+
+  /** Like {@link abandon}, but keeps the executor, so that onDeactivate can still run. */
+  giveUp(answer: Answer, begun: Answer, isLost = false): void {
+    if (this.#isOver) return
+    this.#advance('discarded')
+    this.isBlocked = this.executor.isComputing === true && !this.#jobs.turn?.isParked
+    if (this.#execution.running > 0) this.#execution.spoil()
+    this.workflows?.stop(isLost)
+    this.taskQueue.stop()
+    this.#knownEntered?.finisher.stop()
+    this.#gate.stop()
+    this.#jobs.answerAll(answer, begun, isLost, ({ frame }) => isAdminCall(frame))
+    this.#knownTransactions?.stop()
+    this.executor.notify(true)
+    this.#returned?.()
+    for (const work of this.#between?.splice(0) ?? []) void work() // Lets the work see that this object is over.
+  }
+
+  /** True if the call was answered before, or is refused. */
+  #answersAtOnce(frame: CallFrame, reply: Reply): boolean {
+    this.#answeredCalls.raise(frame)
+    if (this.#answeredCalls.answer(frame, reply)) return true
+    // Only in its turn can a nested call be told from a misuse of its key [rerun-finds-first-call].
+    if (frame.key && frame.id.path === '' && answerByKey(this.#init, this.#gate, frame, frame.key, reply))
+      return true
+    const refused = this.#refusalOf(frame)
+    if (refused !== undefined) reply(refused)
+    return refused !== undefined
+  }
+
+  #refusalOf(frame: CallFrame): Answer | undefined {
+    const { info } = this.#init
+    const { method, system, alarm } = frame
+    try {
+      checkMethod(info, method, system ? 'system' : alarm ? 'alarm' : 'call')
+    } catch (error) {
+      return errorAnswer(error)
+    }
+    const { key, incarnation } = this.#init.entry
+    if ((frame.incarnation ?? ownSenderOf(frame) ?? incarnation) !== incarnation)
+      return refusal(recreated(key))
+    return this.#mayBegin(frame) ? undefined : MOVING
+  }
+
+  /** [drain-before-leaving] */
+  #mayBegin(frame: CallFrame, alarm?: AlarmEntry): boolean {
+    if (this.branch?.has(frame)) return true // The move waits for its end.
+    return this.#stage === 'serving' || (this.#stage === 'draining' && this.#runsBeside(frame, alarm))
+  }
+
+  /** Such a call may run at the same time as others: it only reads, and no fields that a write may have half changed. */
+  #runsBeside(frame: CallFrame, alarm: AlarmEntry | undefined): boolean {
+    return !this.#init.info.ownState && this.#isPlainRead(frame, alarm)
+  }
+
+  #isPlainRead({ method, transaction }: CallFrame, alarm: AlarmEntry | undefined): boolean {
+    const { readOnly, transactions } = this.#init.info
+    return readOnly.has(method) && !alarm && !transaction && !transactions.has(method)
+  }
+
+  /**
+   * An alarm runs like a call, but has no caller that retries it: the task queue has it until there is a record of its
+   * run.
+   */
+  async #runAlarm(frame: CallFrame, alarm: AlarmEntry): Promise<Answer> {
+    const { entry, info, services } = this.#init
+    const elsewhere = services.elsewhere.moveFor(entry, info, frame.method)
+    if (elsewhere !== undefined) {
+      await sleep(services.clock, MOVE_PAUSE_MS)
+      return { kind: 'retry', why: elsewhere }
+    }
+    return new Promise((reply) => {
+      if (!this.#mayBegin(frame, alarm)) reply(MOVING)
+      // The actor may have resumed it from a checkpoint.
+      else if (!this.#jobs.attach(frame, reply)) this.#accept(this.#jobs.add(frame, reply, alarm))
+    })
+  }
+
+  /** Undefined: the mailbox had no room for the call. */
+  #accept(job: Job | undefined): void {
+    if (job === undefined) return
+    outside(() => {
+      if (this.#runsBeside(job.frame, job.alarm)) this.#read(job)
+      else if (job.frame.transaction === undefined || this.#transactions.admits(job)) {
+        this.#jobs.queue(job)
+        if (job.frame.transaction) this.branch?.arrived(job)
+        this.pump()
+        if (job.isQueued && this.#isPlainRead(job.frame, job.alarm))
+          this.#overtaking?.add({
+            isWaiting: () => job.isQueued && !this.#isOver,
+            overtake: () => {
+              this.#jobs.dequeue(job)
+              job.overtakes = true
+              this.#read(job)
+            },
+          })
+      }
+    })
+  }
+
+  #readAgain(job: Job): void {
+    job.overtakes = false
+    if (!this.#jobs.has(job)) return
+    if (job.cancellation.isCancelled) this.#jobs.answer(job, TOO_LATE)
+    else if (this.#mayBegin(job.frame)) this.#accept(job)
+    else this.#jobs.answer(job, MOVING)
+  }
+
+  /** A read needs a turn like any call, but waits for no write. */
+  #read(job: Job): void {
+    const { turns, clock } = this.#init.services
+    if (this.#execution.writing === 0 && this.#shardDrain?.holds(job.frame))
+      return this.#jobs.answer(job, MOVING)
+    const go = (): void => {
+      if (!this.#mayBegin(job.frame)) this.#jobs.answer(job, MOVING)
+      else if (job.replies.size === 0 || clock.now() > job.deadline)
+        this.#jobs.answer(job, TOO_LATE) // [cancel-when-nobody-waits]
+      else void turns.run(() => this.#run(job))
+    }
+    // It may come before any later transaction, so it waits only for this one [reads-wait-for-outcome].
+    if (this.branch?.isVoting) void this.branch.ended.then(() => turns.wait(go))
+    else if (turns.isFree) void turns.run(() => this.#run(job))
+    else turns.wait(go)
+  }
+
+  /** Runs waiting calls, at once as long as no method returns a promise and the host has time. */
+  pump(hasTurn = false): void {
+    if (this.#turn === 'taken') return
+    this.#turn = 'taken'
+    const { turns } = this.#init.services
+    let later: Later
+    try {
+      for (let may = hasTurn; later === undefined && this.#hasWork && (may || turns.isFree); may = false)
+        later = turns.run(() => this.#execution.prepare()?.then(() => this.#next()) ?? this.#next())
+    } finally {
+      this.#turn = later === undefined ? 'free' : 'taken'
+    }
+    if (later !== undefined)
+      later.then(
+        () => this.#goOn(false),
+        () => {
+          this.#turn = 'free' // the actor ends here, or is being replaced
+        },
+      )
+    else if (this.#hasWork) {
+      this.#turn = 'taken'
+      turns.wait(() => this.#goOn(true))
+    }
+  }
+
+  #goOn(hasTurn: boolean): void {
+    this.#turn = 'free'
+    this.pump(hasTurn)
+  }
+
+  get #hasWork(): boolean {
+    // The calls of an object that was given up belong to its successor [dropped-object-is-silent].
+    return this.#hasCalls || (!this.#isOver && (this.#between?.length ?? 0) > 0)
+  }
+
+  get #hasCalls(): boolean {
+    const hasAny = this.#jobs.queued > 0 && this.#isServing && !isEnding(this.log)
+    return hasAny && (!this.#holdsSome || this.#unheld !== undefined)
+  }
+
+  get #holdsSome(): boolean {
+    return this.#shardDrain !== undefined || this.#knownTransactions?.holdsCalls === true
+  }
+
+  get #shardDrain(): Drain | undefined {
+    const { drains, mesh } = this.#init.services
+    const { entry } = this.#init
+    if (drains.size === 0 || isStandIn(entry)) return undefined // No move waits for a stand-in.
+    return drains.get(tenureKey(mesh.registry!.shards.keyOf(entry.key), entry.epoch))
+  }
+
+  /** No call, transaction or workflow comes between a checkpoint and the rest of its method, and no drain holds that back. */
+  get #resumesNext(): boolean {
+    return this.#resumed?.isQueued === true && !this.#knownTransactions?.holds(this.#resumed.frame)
+  }
+
+  /** The next call while some are held. In a drain, none overtakes the call for which a provisional actor was made. */
+  get #unheld(): Job | undefined {
+    if (this.#resumesNext) return this.#resumed
+    if (!this.#holdsSome) return undefined
+    const [drain, { first, waiting }] = [this.#shardDrain, this.#jobs]
+    const mayPass = ({ frame }: Job): boolean => !this.#knownTransactions?.holds(frame)
+    const isFree = (job: Job): boolean => mayPass(job) && !drain?.holds(job.frame)
+    const job = first && isFree(first) ? first : Iterator.from(waiting).find(isFree)
+    return job && drain && this.log.absence === 'provisional' && mayPass(first!) ? first : job
+  }
+
+  #next(): Later {
+    const writing = this.workflows?.updates.write()
+    if (writing === undefined) return this.#nextTurn()
+    return writing.then(
+      () => this.#nextTurn(),
+      (error) => this.#workflowFailed(error),
+    )
+  }
+
+  #nextTurn(): Later {
+    const isForCall = this.#lastTurn === 'between' || this.#resumesNext
+    const between = isForCall && this.#hasCalls ? undefined : this.#between?.shift()
+    this.#lastTurn = between === undefined ? 'call' : 'between'
+    if (between !== undefined) return between()
+    if (this.#isMadeForAnother) this.#execution.recordOwn(undefined, endOf(this.log), `${DELETE} `)
+    const job = this.#hasCalls ? this.#jobs.next(this.#unheld) : undefined
+    if (job === undefined) return undefined
+    if (job === this.#resumed) this.#resumed = undefined
+    // Skip calls whose callers have given up, so that a backlog clears quickly.
+    // Alarms are not in the table of calls, although the actor may be its own caller there.
+    const isExpired = job.alarm === undefined && !job.resumedBy && this.#answeredCalls.isExpired(job.frame.id)
+    if (isExpired || this.#init.services.clock.now() > job.deadline) {
+      this.#jobs.answer(job, TOO_LATE)
+      return undefined
+    }
+    if (job.frame.transaction) return this.#transactions.lock(job)
+    return this.#run(job) // [one-write-at-a-time], [own-state-is-exclusive]
+  }
+
+  /** True if a call that has its turn must not run. Another run of the same work may have ended while it waited. */
+  #answersInTurn(job: Job, reply: Reply): boolean {
+    const { log, entry, info, services } = this.#init
+    const answerWith = (answer: Answer): true => {
+      this.#gate.answer(answer, once(this.#gate.confirmed(log.sequence)), reply)
+      return true
+    }
+    if (job.frame.id.path !== '') {
+      const error = storedError(log, job.frame)
+      if (error !== undefined) this.#entered.withdrawLetter(job.frame)
+      // The first call may be a transaction whose participants lack their parts [decision-stays-until-applied].
+      if (!error && log.taskQueue.hasCommits && this.#answeredCalls.answer(job.frame, reply)) return true
+      const known = error ?? rememberedAnswer(log, job.frame)?.answer
+      if (known !== undefined) return answerWith(known)
+      const toRerun = info.readOnly.has(job.frame.method) ? undefined : answerToRerun(log, job.frame)
+      if (toRerun?.kind === 'error')
+        services.warn(entry, `a repeat of ${job.frame.method} is refused`, plainError(toRerun.error))
+      if (toRerun !== undefined) return answerWith(toRerun)
+      job.frame = withFirstKey(log, job.frame)
+    }
+    const { frame } = job
+    if (frame.key !== undefined) {
+      if (answerByKey(this.#init, this.#gate, frame, frame.key, reply)) return true // [keyed-write-once]
+      const refused = this.#entered.entryOf(frame) ? undefined : ifNoRoom(this.#init, frame, frame.key)
+      if (refused !== undefined) return answerWith(refused)
+    }
+    if (this.#execution.lacksRoomFor(job)) return answerWith(tooManyAnswers(frame))
+    const mayUndo =
+      log.taskQueue.callCount > 0 && job.alarm === undefined && (frame.ofStep || isSend(frame.id))
+    const why = mayUndo || isFromTaskQueue(frame.id) ? this.#entered.obstacleOf(frame) : undefined
+    if (why !== undefined) reply({ kind: 'retry', why })
+    return why !== undefined
+  }
+
+  #run(job: Job): Later {
+    const reply: Reply = (answer) => this.#jobs.answer(job, answer)
+    if (this.#answersInTurn(job, reply)) return undefined
+    const { frame } = job
+    if (isAdminCall(frame) && frame.method !== RESTORE) return void this.#makeWayFor(job)
+    const absent = this.log.absence === 'provisional' && this.#refusalWhileProvisional(frame)
+    if (absent)
+      return void this.#gate.answer(refusal(absent), once(this.#gate.confirmed(this.log.sequence)), reply)
+    if (this.#answeredCalls.isInTurn(job.frame))
+      return isSuspect(this.#init, job) ? this.#runSuspect(job) : this.#execution.run(job)
+    this.#jobs.answer(job, { kind: 'retry', why: 'the send before it has not taken effect' })
+    return undefined
+  }
+
+  #makeWayFor(adminCall: Job): void {
+    this.pause()
+    this.#jobs.queue(adminCall)
+    this.#init.delegate.administer(adminCall)
+  }
+
+  /**
+   * Undefined if a provisional actor may run the call. Its creating call may be waiting for a read of it
+   * ([only-creators-create]).
+   */
+  #refusalWhileProvisional(frame: CallFrame): Error | undefined {
+    const { info } = this.#init
+    if (isAdminCall(frame) || this.branch?.has(frame)) return undefined // A transaction sees its own creation.
+    if (isStoppedFor(this.log, frame)) return wasStopped(frame.actor)
+    if (frame.transaction || mayCreate(info, frame)) return undefined
+    const mayRead = info.readOnly.has(frame.method) && (info.hasStandIns || frame.chain.includes(frame.actor))
+    return mayRead && !frame.mustExist ? undefined : notFound(frame.actor, info.creates)
+  }
+
+  /** A provisional actor's creating call is gone, and the next one brings other constructor arguments. */
+  get #isMadeForAnother(): boolean {
+    const { absence, taskQueue, init } = this.log
+    if (absence !== 'provisional' || taskQueue.callCount > 0 || !this.#hasCalls) return false
+    const { frame } = this.#jobs.first!
+    const isAlike = init && frame.init ? Buffer.compare(init, frame.init) === 0 : init === frame.init
+    return !isAlike && mayCreate(this.#init.info, frame)
+  }
+
+  async #runSuspect(job: Job): Promise<void> {
+    const refused = await registerSuspect(this.#init, job, this.#jobs.waiting, () => this.#isOver)
+    if (this.#isOver) return
+    if (!this.#mayBegin(job.frame, job.alarm)) this.#jobs.answer(job, MOVING)
+    else if (refused === undefined) await this.#execution.run(job)
+    else this.#jobs.answer(job, refused)
+  }
+}

@@ -1,0 +1,103 @@
+// A suspect is a call that may have crashed its last host. It is registered for a poison check before it runs
+// (poison-checks.ts), so that a call that keeps crashing hosts is quarantined.
+//
+// - [client-repeat-is-suspect] A gateway can end together with the host, and the next one knows nothing of that. So calls
+//   with a key, and up to 100 watches at a time, are suspects until a shard that has crashed runs steadily.
+// - [suspicion-only-delays] The refusal of quarantined work is final only if that work is proven poison. Otherwise a send
+//   or an alarm comes again, as the same call.
+
+import type { WorkflowParts } from '../../modules/workflows/parts.ts'
+import { sleep } from '../../ports/timing.ts'
+import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
+import { toFrame } from '../messages/remote-error.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+import { isStandIn } from '../type/actor-entry.ts'
+import { isReserved } from '../type/reserved.ts'
+import type { Job } from './jobs.ts'
+import type { LiveActorInit } from './live-actor-init.ts'
+import { quarantinedError, workOf } from './poison-checks.ts'
+
+/** Enough to make the commits cheap, and few enough to find the culprit if their host is lost. */
+const MAX_TRIED_TOGETHER = 32
+/** How often a workflow that is quarantined asks whether its pause is over. */
+const QUARANTINE_POLL_MS = 1000
+
+type Actor = Pick<LiveActorInit, 'entry' | 'info' | 'services'>
+
+export function isSuspect(actor: Actor, job: Job): boolean {
+  if (job.endPoisonCheck !== undefined || isReserved(actor.info.name)) return false
+  return (
+    (!isStandIn(actor.entry) && mayBeRetry(actor.entry, actor.services, job.frame)) || isBlamed(actor, job)
+  )
+}
+
+/** Whether the call may have been at a host that was lost [client-repeat-is-suspect]. */
+export const mayBeRetry = (
+  entry: ActorEntry,
+  { mesh }: Actor['services'],
+  { lost = 0, key }: CallFrame,
+): boolean => lost > 0 || (key !== undefined && mesh.registry?.shards.of(entry.key)?.crashes !== undefined)
+
+const isBlamed = ({ entry, services }: Actor, { frame }: Job): boolean =>
+  services.poisonChecks.lostWith(entry, () => workOf(frame)) > 0
+
+/** Registers a suspect while its actor starts. Returns `reply`, wrapped to end the check. */
+export function expecting(
+  entry: ActorEntry,
+  services: Actor['services'],
+  frame: CallFrame,
+  reply: Reply,
+): Reply {
+  const end = mayBeRetry(entry, services, frame)
+    ? services.poisonChecks.expect(entry, () => workOf(frame))
+    : undefined
+  if (end === undefined) return reply
+  return (answer) => {
+    if (answer.kind !== 'waiting' && answer.kind !== 'running') end()
+    reply(answer)
+  }
+}
+
+/** Registers the call, in one batch with the suspects queued behind it. Resolves with its refusal if it is quarantined. */
+export async function registerSuspect(
+  actor: Actor,
+  job: Job,
+  waiting: Iterable<Job>,
+  isOver: () => boolean,
+): Promise<Answer | undefined> {
+  const { entry, services } = actor
+  const tryIt = async (each: Job): Promise<void> => {
+    const end = await services.poisonChecks.begin(entry, workOf(each.frame)).catch(() => undefined)
+    if (isOver()) end?.()
+    else if (end !== undefined) each.endPoisonCheck = end
+  }
+  const others = [...waiting].slice(0, MAX_TRIED_TOGETHER)
+  const together = others.filter((other) => isSuspect(actor, other) && !isBlamed(actor, other))
+  if (together.length === 0 || isBlamed(actor, job)) await tryIt(job)
+  else await Promise.all([job, ...together].map(tryIt))
+  if (job.endPoisonCheck !== undefined || isOver()) return undefined
+  const work = workOf(job.frame)
+  const error = quarantinedError(entry, work)
+  services.warn(entry, 'a call is quarantined', error)
+  const refused = { kind: 'error', error: toFrame(error), isRefusal: true } as const
+  return services.poisonChecks.isProven(entry, work) ? refused : { ...refused, isPostponed: true } // [suspicion-only-delays]
+}
+
+/** A workflow has no caller to count its lost hosts. So it is a suspect after an interrupted step, or a crash of its shard. */
+export const workflowPoisonChecks =
+  ({ entry, services: { poisonChecks, clock, warn } }: Actor): WorkflowParts['beginPoisonCheck'] =>
+  async (query, wasInterrupted, isWanted) => {
+    const work = workOf(query)
+    const isSuspect =
+      wasInterrupted ||
+      poisonChecks.isSuspectStart(entry, false) ||
+      poisonChecks.lostWith(entry, () => work) > 0
+    if (!isSuspect) return undefined
+    for (let looks = 0; isWanted(); looks++) {
+      const end = await poisonChecks.begin(entry, work)
+      if (end !== undefined) return end
+      if (looks === 0) warn(entry, 'a workflow is quarantined', quarantinedError(entry, work))
+      await sleep(clock, QUARANTINE_POLL_MS)
+    }
+    return undefined
+  }

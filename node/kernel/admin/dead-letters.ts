@@ -1,0 +1,595 @@
+// Dead letters: sends, alarms, workflows and changes that have failed for good. One ordinary actor, whose class every peer has, keeps them for
+// the whole mesh. So they are as durable as any state, are in backups like it, and need none of the actors that
+// they are from. A retry is a send of that actor, which becomes a dead letter again if it fails.
+// The retry of a change is only noted here, where its consumer watches for it.
+//
+// The actor puts a sentence about its letters into the registry. So every peer can warn of them without waking it.
+//
+// - [letters-go-with-actor] A deletion removes the letters for its actor. Of those from it, a stub stays: it says that a send
+//   was lost, and has nothing of the sender but its type. The tombstone waits for that, so no crash can skip it.
+
+import { createHash } from 'node:crypto'
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
+import type { Origin } from '../../../checkpoint/records/task-queue.ts'
+import { hasMethod } from '../../../mesh/capabilities.ts'
+import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { Actor, type ActorClass } from '../../api/actor.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
+import type {
+  DeadLetter,
+  DeadLetterGroup,
+  DeadLetterQuery,
+  DeadLetterRetryOptions,
+} from '../../api/dead-letters.ts'
+import {
+  ActorError,
+  BadInputError,
+  CallCancelledError,
+  MeshError,
+  TaskQueueFullError,
+} from '../../api/errors.ts'
+import { checkNames } from '../../api/option-names.ts'
+import { outside } from '../../api/running-call.ts'
+import { snapshot } from '../../api/snapshot.ts'
+import type { ActorName } from '../../api/status.ts'
+import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { checkHost, isHost } from '../../driver/rights.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { reportSend } from '../../ports/runtime-events.ts'
+import { Debounce, NO_LIMIT_MS, sleep, within } from '../../ports/timing.ts'
+import type { CallServices } from '../call/call-services.ts'
+import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
+import { currentScope } from '../call/scope.ts'
+import { argumentsIn, makeTarget, NO_ARGUMENTS } from '../call/target.ts'
+import type { KernelParts } from '../host/kernel-parts.ts'
+import {
+  causeOf,
+  DEAD_LETTERS,
+  type FailedWork,
+  isForDeleted,
+  NOT_KEPT,
+  retryInMs,
+} from '../task-queue/failed-work.ts'
+import { MAX_SEND_BYTES, MAX_SENDS } from '../task-queue/limits.ts'
+import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
+import {
+  BUILT_IN,
+  type BuiltInActor,
+  CHANGED,
+  DEAD_LETTERS_TYPE,
+  isReserved,
+  RESOLVE_WORKFLOW,
+} from '../type/reserved.ts'
+import { DEFAULT_RETRY } from '../type/retry-policy.ts'
+import { groupLetters } from './letter-groups.ts'
+
+/** Changes within this time share one command to the registry. */
+const NOTICE_MS = 100
+/** A deletion waits this long for the new notice. Clocks differ by less. */
+const ERASE_MS = 5000
+/** So a consumer that fails for most changes cannot turn its feed into letters, nor take the room of all others. */
+const LETTERS_PER_CONSUMER = 1000
+/** The code of a stub [letters-go-with-actor]. */
+const ERASED = 'ERASED'
+/** The pause before a deletion asks again, after a refusal. */
+const ERASE_AGAIN_MS = 1000
+
+interface Letter extends FailedWork {
+  readonly id: number
+  readonly runs: number
+  readonly at: number
+  /** Its name, if the work was a change of the target. */
+  readonly consumer?: string
+}
+
+/** What a consumer has to know of one of its letters. */
+export interface ChangeLetter {
+  readonly id: number
+  readonly actor: ActorKey
+  /** It is no letter any more, but stays here until the consumer has handled its actor, or has failed again. */
+  readonly isRetried: boolean
+}
+
+interface State {
+  lastId: number
+  /** Size of all arguments. */
+  bytes: number
+  /** By ID, the oldest first. */
+  letters: Map<number, Letter>
+  /** The IDs of the letters of alarms and jobs, by {@link alarmOf}. */
+  alarms: Map<string, number>
+  /** By consumer and actor. */
+  changes: Map<string, Map<ActorKey, ChangeLetter>>
+  /** By the IDs of their seeds, the retries that were under way when their actors were deleted. */
+  orphans?: Set<string>
+}
+
+interface Surroundings {
+  readonly mesh: MeshHandle
+  readonly clock: Clock
+  /** The latest instance on this peer. A passivated one still publishes its notice, until the next one starts. */
+  newest?: DeadLetterStore
+}
+
+/** The letters in a stored state of their actor. */
+export const lettersIn = (state: object): Iterable<Letter> => (state as State).letters.values()
+
+const sizeOf = ({ args, init }: FailedWork): number => args.length + init.length
+
+/** [letters-go-with-actor]. The cause goes too, because errors quote arguments. */
+const stubOf = ({ origin: { from }, target, method, attempts, code }: FailedWork): FailedWork => ({
+  origin: {},
+  target,
+  method,
+  args: NO_ARGUMENTS,
+  init: NO_ARGUMENTS,
+  attempts,
+  cause: `this send of a deleted ${typeOfActor(from!)} has failed${code ? ` with ${code}` : ''}, and its arguments were erased with that actor. It can only be dropped. The log of the sender's host has the error`,
+  code: ERASED,
+})
+
+/** This class never runs in a worker, so it has the draft itself. */
+const ownTasks = (): TaskQueueDraft => currentScope()!.changing('send') as TaskQueueDraft
+
+class DeadLetterStore extends Actor<State> implements BuiltInActor {
+  static readonly actorName = DEAD_LETTERS_TYPE
+  static readonly [BUILT_IN] = true
+  static readonly options: ActorOptions = {
+    readOnly: ['list', 'groups', 'changesOf'],
+    retry: { maxDelayMs: 60_000 },
+  }
+  override state: State = { lastId: 0, bytes: 0, letters: new Map(), alarms: new Map(), changes: new Map() }
+  readonly #around: Surroundings
+  readonly #publishing: Debounce
+  #notice = ''
+  #isEnding = false
+
+  constructor(around: Surroundings) {
+    super()
+    this.#around = around
+    this.#publishing = new Debounce(around.clock, NOTICE_MS, () => void this.#publish())
+  }
+
+  /** Publishes the notice again, because the last host may have been lost before it did. */
+  protected override onActivate(): void {
+    this.#around.newest = this
+    this.#note()
+    outside(() => this.#publishing.ask())
+  }
+
+  /**
+   * Stores a letter. Throws if there are more than could be retried at once: the letter then stays in its sender's outbox.
+   */
+  keep(work: FailedWork): void {
+    if (work.method === RESOLVE_WORKFLOW) return // The workflow has ended with its actor.
+    const { state } = this
+    if (work.seed && state.orphans?.delete(work.seed.id)) {
+      if (work.origin.from !== work.target) this.keep(stubOf(work))
+      return
+    }
+    const alarm = alarmOf(work)
+    const before = alarm === undefined ? undefined : state.letters.get(state.alarms.get(alarm) ?? 0)
+    if (before !== undefined) this.#remove(before)
+    if (state.letters.size >= MAX_SENDS || state.bytes + sizeOf(work) > MAX_SEND_BYTES)
+      throw new TaskQueueFullError(
+        `the mesh keeps at most ${MAX_SENDS} dead letters with ${MAX_SEND_BYTES} bytes of arguments. Retry or drop some: see "mesh dead-letters"`,
+      )
+    const id = before?.id ?? ++state.lastId
+    state.letters.set(id, { ...work, id, runs: (before?.runs ?? 0) + 1, at: this.#around.clock.wall() })
+    if (alarm !== undefined) state.alarms.set(alarm, id)
+    state.bytes += sizeOf(work)
+    this.#note(id)
+  }
+
+  /** Replaces an earlier letter for that actor. False if there is no room: the consumer then keeps trying. */
+  keepChange(consumer: string, actor: ActorKey, attempts: number, why: ReturnType<typeof causeOf>): boolean {
+    const { letters, changes } = this.state
+    this.withdrawChanges(consumer, [actor])
+    if (letters.size >= MAX_SENDS || (changes.get(consumer)?.size ?? 0) >= LETTERS_PER_CONSUMER) return false
+    const id = ++this.state.lastId
+    const call = { target: actor, method: `consumers.${consumer}`, args: NO_ARGUMENTS, init: NO_ARGUMENTS }
+    letters.set(id, {
+      ...call,
+      ...why,
+      origin: {},
+      consumer,
+      attempts,
+      id,
+      runs: 1,
+      at: this.#around.clock.wall(),
+    })
+    if (!changes.has(consumer)) changes.set(consumer, new Map())
+    changes.get(consumer)!.set(actor, { id, actor, isRetried: false })
+    this.#note(id)
+    return true
+  }
+
+  changesOf(consumer: string): readonly ChangeLetter[] {
+    return [...(this.state.changes.get(consumer)?.values() ?? [])]
+  }
+
+  withdrawChanges(consumer: string, actors: readonly ActorKey[]): void {
+    const own = this.state.changes.get(consumer)
+    for (const actor of actors) {
+      this.state.letters.delete(own?.get(actor)?.id ?? 0)
+      own?.delete(actor)
+    }
+    this.#note()
+  }
+
+  /** Makes the further attempts of a send of the app, which has no task queue of its own. */
+  adopt(work: FailedWork, pauseMs: number): void {
+    if (!this.#trySend(work, { failures: work.attempts, retryAt: this.#around.clock.wall() + pauseMs }))
+      this.keep(work)
+  }
+
+  list({ actor, ids, limit = MAX_SENDS }: DeadLetterQuery): readonly Letter[] {
+    const isAbout = ({ target, origin }: Letter): boolean => target === actor || origin.from === actor
+    const wanted = ids && new Set(ids)
+    const letters = wanted ? this.#all().filter(({ id }) => wanted.has(id)) : this.#all()
+    return (actor === undefined ? letters : letters.filter(isAbout)).slice(-limit)
+  }
+
+  /** Made here, so that the arguments of thousands of letters need not travel. */
+  groups(query: DeadLetterQuery): readonly DeadLetterGroup[] {
+    return groupLetters(this.list(query))
+  }
+
+  retry(ids: readonly number[], force: boolean): void {
+    const whole = ids.filter((id) => this.state.letters.get(id)?.code !== ERASED)
+    for (const letter of toRetry(this.#take(whole), force)) {
+      const { id, consumer, target: actor } = letter
+      if (consumer === undefined) this.#send(letter)
+      else this.state.changes.get(consumer)!.set(actor, { id, actor, isRetried: true })
+    }
+    this.#note()
+  }
+
+  drop(ids: readonly number[]): void {
+    for (const letter of this.#take(ids)) if (letter.origin.workflow) this.#send(letter, {}, 'drop')
+    this.#note()
+  }
+
+  /** The actor has replaced or removed the failed workflow with that key, or a repeat has taken over that call. */
+  withdraw(key: string): void {
+    for (const letter of this.#all())
+      if ((letter.origin.workflow?.[1] ?? letter.origin.call) === key) this.#remove(letter)
+    this.#note()
+  }
+
+  /** [letters-go-with-actor], for an actor or a type. Those from after `until` may be for the next incarnation. */
+  async erase(deleted: string, until: number): Promise<void> {
+    const isGone = (actor: ActorKey): boolean => actor === deleted || typeOfActor(actor) === deleted
+    // The feed brings the deletion itself to the consumers.
+    for (const changes of this.state.changes.values())
+      for (const { actor, isRetried } of [...changes.values()])
+        if (isRetried && isGone(actor)) changes.delete(actor)
+    // The mesh's own actors send on behalf of the app.
+    const isFrom = ({ from }: Origin = {}): boolean => from !== undefined && isGone(from) && !isReserved(from)
+    this.#noteOrphans(isFrom)
+    const own = this.#all().filter(
+      ({ origin, target, at }) => (isGone(target) || isFrom(origin)) && at <= until,
+    )
+    if (own.length === 0) return
+    for (const letter of own) {
+      const { id, runs, at, target } = letter
+      if (isGone(target)) this.#remove(letter)
+      else {
+        this.state.bytes -= sizeOf(letter)
+        this.state.letters.set(id, { ...stubOf(letter), id, runs, at })
+      }
+    }
+    this.#note()
+    // The notice quotes a letter, and a backup may follow at once.
+    await outside(() => within(this.#around.clock, this.#publish(), ERASE_MS, undefined))
+  }
+
+  /** A retry that fails again must not bring its letter back. Those that have ended are forgotten here. */
+  #noteOrphans(isFrom: (origin: Origin | undefined) => boolean): void {
+    const { state } = this
+    const orphans = [...ownTasks().sends()].flatMap((send) => {
+      const { origin, seed } = send.target === DEAD_LETTERS ? (decode(send.args) as [FailedWork])[0] : send
+      return seed && (isFrom(origin) || state.orphans?.has(seed.id)) ? seed.id : []
+    })
+    if (orphans.length > 0 || state.orphans?.size) state.orphans = new Set(orphans)
+  }
+
+  /** Retries the letters whose method was missing, if that boot has it: for example after a rollback. */
+  retryWith(boot: BootId): void {
+    const peer =
+      [...(this.#around.mesh.registry?.peers.values() ?? [])].find((each) => each.boot === boot) ?? {}
+    // The caller of an unfinished call may be about to repeat it.
+    const isBack = ({ origin, code, target, method }: Letter): boolean =>
+      origin.call === undefined && code === 'UNKNOWN_METHOD' && hasMethod(peer, typeOfActor(target), method)
+    const sent = toRetry(this.#all().filter(isBack), false).filter((letter) => this.#trySend(letter))
+    for (const letter of sent) this.#remove(letter)
+    this.#note()
+  }
+
+  /** Called outside of calls, after each record, and when this object ends. */
+  [CHANGED](isEnding: boolean): void {
+    this.#isEnding ||= isEnding
+    this.#publishing.ask()
+  }
+
+  #all(): readonly Letter[] {
+    return [...this.state.letters.values()]
+  }
+
+  /** Removes the letters, and returns them in the order in which they failed. */
+  #take(ids: readonly number[]): readonly Letter[] {
+    const { letters } = this.state
+    const unknown = ids.find((id) => !letters.has(id))
+    if (unknown !== undefined)
+      throw new BadInputError(
+        `there is no dead letter ${JSON.stringify(unknown)}, so nothing was done. It may have been retried or dropped: "mesh dead-letters" lists the current ones`,
+      )
+    const wanted = new Set(ids)
+    const taken = this.#all().filter(({ id }) => wanted.has(id))
+    for (const letter of taken) this.#remove(letter)
+    return taken
+  }
+
+  #remove(letter: Letter): void {
+    this.state.letters.delete(letter.id)
+    this.state.bytes -= sizeOf(letter)
+    const alarm = alarmOf(letter)
+    if (alarm !== undefined) this.state.alarms.delete(alarm)
+    if (letter.consumer !== undefined) this.state.changes.get(letter.consumer)!.delete(letter.target)
+  }
+
+  #send(
+    { origin, seed, target, incarnation, method, args, init, version }: FailedWork,
+    later = {},
+    how = 'retry',
+  ): void {
+    const call = origin.workflow
+      ? { method: RESOLVE_WORKFLOW, args: encode([how, ...origin.workflow]) }
+      : { method, args, version }
+    ownTasks().add({
+      origin: snapshot(origin),
+      seed: seed && { ...seed },
+      target,
+      incarnation: incarnation ?? 0,
+      ...call,
+      init,
+      ...later,
+    })
+  }
+
+  /** False if the task queue is full. */
+  #trySend(work: FailedWork, later = {}): boolean {
+    try {
+      this.#send(work, later)
+      return true
+    } catch (error) {
+      if (error instanceof TaskQueueFullError) return false
+      throw error
+    }
+  }
+
+  /** The last step of each change, when nothing can throw any more. `id`: of the newest letter. */
+  #note(id = [...this.state.letters.keys()].at(-1)): void {
+    const { letters } = this.state
+    this.#notice = id === undefined ? '' : noticeOf(letters.size, letters.get(id)!)
+  }
+
+  async #publish(): Promise<void> {
+    const { mesh, newest = this } = this.#around
+    if (newest !== this) return newest.#publishing.ask() // The last command from here may have replaced its notice.
+    const { epoch } = this.context
+    const entry = mesh.registry?.shards.get(DEAD_LETTERS)
+    const text = this.#notice
+    if (this.#isEnding || entry?.epoch !== epoch || (entry.notices?.[0]?.text ?? '') === text) return
+    await mesh
+      .command({
+        kind: 'notice',
+        boot: mesh.boot,
+        notices: [{ actor: DEAD_LETTERS, epoch, status: 'running', text }],
+      })
+      .catch(() => {}) // no head at present
+    this.#publishing.ask()
+  }
+}
+
+/** A letter that has failed again has a new ID. So those from one sender to one target are put back into their order. */
+function toRetry(letters: readonly Letter[], force: boolean): readonly Letter[] {
+  const lineOf = ({ id, origin: { send }, target }: Letter) => (send ? `${send.caller} ${target}` : id)
+  const lines = Map.groupBy(letters, lineOf)
+  for (const line of lines.values()) line.sort((a, b) => b.origin.send!.n - a.origin.send!.n)
+  return letters.map((place) => {
+    const letter = lines.get(lineOf(place))!.pop()!
+    const { origin } = letter
+    return origin.send ? { ...letter, origin: { ...origin, send: { ...origin.send, force } } } : letter
+  })
+}
+
+/** The same for all runs of an alarm or a job. So an interval that fails each time has one letter, not thousands. */
+function alarmOf({
+  origin: { alarm, job },
+  target,
+  incarnation,
+  method,
+  args,
+}: FailedWork): string | undefined {
+  if (job !== undefined) return JSON.stringify([job[0], target, method]) // Its argument is the time of the run.
+  if (alarm === undefined) return undefined
+  const digest = createHash('sha256').update(JSON.stringify([alarm, target, incarnation, method]))
+  return digest.update(args).digest('base64').slice(0, 22)
+}
+
+function kindOf({ origin: { alarm, job, workflow, call }, consumer }: Letter): DeadLetter['kind'] {
+  if (consumer !== undefined) return 'change'
+  return workflow ? 'workflow' : call ? 'call' : job ? 'job' : alarm === undefined ? 'send' : 'alarm'
+}
+
+function noticeOf(count: number, letter: Letter): string {
+  const { target, method, cause } = letter
+  const what = `${{ call: 'an interrupted call to', send: 'a send to', alarm: 'an alarm of', job: 'a job of', workflow: 'a workflow of', change: 'a change of' }[kindOf(letter)]} ${target}`
+  const which = count === 1 ? '1 dead letter:' : `${count} dead letters. The newest:`
+  return `${which} ${what} failed for good in ${method.slice(0, 200)} (${cause}). "mesh dead-letters" lists, retries and drops them`.toWellFormed()
+}
+
+/** From the notice, which begins with their number. */
+export const countLetters = ({ registry }: Pick<MeshHandle, 'registry'>): number =>
+  Number.parseInt(registry?.shards.get(DEAD_LETTERS)?.notices?.[0]?.text ?? '', 10) || 0
+
+/** The class, for one runtime. */
+export const deadLetterStoreOn = (around: Surroundings): ActorClass =>
+  class extends DeadLetterStore {
+    constructor() {
+      super(around)
+    }
+  }
+
+/** The dead letters of the mesh, from one peer. */
+export class DeadLetters {
+  readonly #init: KernelParts
+  /** The last boot that has called `retryWith`. */
+  #offered: BootId | undefined
+
+  constructor(init: KernelParts) {
+    this.#init = init
+  }
+
+  async list(query: DeadLetterQuery = {}, timeoutMs?: number): Promise<readonly DeadLetter[]> {
+    const { makeRef } = this.#init
+    const letters = await this.#read<Letter>('list', query, timeoutMs)
+    return letters.map(
+      ({ id, origin, consumer, target, method, args, cause, code, attempts, runs, at }, n) => ({
+        id,
+        kind: kindOf(letters[n]!),
+        ...nameOf(target),
+        method,
+        args: consumer === undefined ? argumentsIn(args, makeRef) : [],
+        from: origin.from && nameOf(origin.from),
+        ...(origin.alarm !== undefined && { alarm: origin.alarm }),
+        ...(origin.job && { job: origin.job[0] }),
+        ...(origin.workflow && { workflow: origin.workflow[0] }),
+        ...(consumer !== undefined && { consumer }),
+        cause,
+        code,
+        attempts,
+        runs,
+        at,
+      }),
+    )
+  }
+
+  groups(query: DeadLetterQuery = {}): Promise<readonly DeadLetterGroup[]> {
+    return this.#read('groups', query)
+  }
+
+  async #read<Item>(method: string, query: DeadLetterQuery, timeoutMs?: number): Promise<readonly Item[]> {
+    const { mesh } = this.#init
+    checkHost(mesh, 'reading dead letters')
+    checkNames(query, { actor: true, ids: true, limit: true }, 'query')
+    if (query.limit !== undefined && !(query.limit >= 1))
+      throw new BadInputError(`limit is ${query.limit}: give a number of at least 1`)
+    if (query.ids !== undefined && !Array.isArray(query.ids))
+      throw new BadInputError('ids must be a list of the IDs of dead letters, such as group.ids')
+    // Listing must not create the actor.
+    if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) await mesh.catchUp(timeoutMs)
+    if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return []
+    return (await this.#call(method, [query], timeoutMs)) as readonly Item[]
+  }
+
+  async end(
+    how: 'retry' | 'drop',
+    ids: readonly number[],
+    options: DeadLetterRetryOptions = {},
+  ): Promise<void> {
+    checkNames(options, { force: true }, 'options')
+    if (!Array.isArray(ids))
+      throw new BadInputError('give a list of the IDs of dead letters, such as [letter.id]')
+    if (ids.length > 0) await this.#call(how, [ids, options.force === true])
+  }
+
+  /** [letters-go-with-actor], for an actor or a type that is about to go. Rejects if the letters are out of reach. */
+  async erase(deleted: string): Promise<void> {
+    const { mesh, clock } = this.#init
+    if (mesh.registry?.shards.has(DEAD_LETTERS)) await this.#call('erase', [deleted, clock.wall() + ERASE_MS])
+  }
+
+  /** The same, for as long as it takes. Rejects only if the signal is aborted. */
+  async eraseSurely(deleted: ActorKey, signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#init
+    for (let failures = 0; ; failures++) {
+      signal.throwIfAborted()
+      try {
+        return await this.erase(deleted)
+      } catch (err) {
+        signal.throwIfAborted()
+        if (failures === 0)
+          logger.warn({ deleted, err }, 'a deletion waits until the dead letters can be reached')
+        await sleep(clock, ERASE_AGAIN_MS)
+      }
+    }
+  }
+
+  /** A send of the app has failed. The mesh keeps it, or the log says that it is lost. */
+  keepSend(
+    { target, method, args, version }: Parameters<CallServices['sendFailed']>[0],
+    error: unknown,
+    seed: Seed | undefined,
+    wasInterrupted: boolean,
+  ): void {
+    const { logger, events, closed } = this.#init
+    const { key, type, name, info, init } = target
+    const hadNoEffect = error instanceof ActorError || (error instanceof MeshError && error.executed === 'no')
+    // Its ID has ended with it, so a retry could not make the same calls [new-calls-only-after-throw].
+    const pauseMs =
+      hadNoEffect && !wasInterrupted ? retryInMs(info?.retry ?? DEFAULT_RETRY, 1, error) : undefined
+    const event = { from: undefined, type, name, method, attempt: 1, willRetry: false, error }
+    if (error instanceof CallCancelledError)
+      return reportSend(logger, events, event, 'is not kept, because the app has cancelled it')
+    if (isForDeleted(key, error)) return reportSend(logger, events, event, NOT_KEPT)
+    const lost = 'is lost unless its method has run'
+    if (closed()) return reportSend(logger, events, event, `${lost}, because this node was closed first`)
+    const work: FailedWork = {
+      origin: {},
+      seed: seed && afterThrow(seed),
+      target: key,
+      method,
+      args,
+      init,
+      version,
+      attempts: 1,
+      ...causeOf(error),
+    }
+    const kept =
+      pauseMs === undefined
+        ? this.#call('keep', [work], NO_LIMIT_MS)
+        : this.#call('adopt', [work, pauseMs], NO_LIMIT_MS)
+    kept.catch((why: unknown) =>
+      reportSend(
+        logger,
+        events,
+        event,
+        `${lost}, because the mesh could not keep it (${causeOf(why).cause})`,
+      ),
+    )
+    reportSend(logger, events, { ...event, willRetry: pauseMs !== undefined })
+  }
+
+  #call(method: string, args: readonly unknown[], timeoutMs = DEFAULT_TIMEOUT_MS): Promise<unknown> {
+    const { client, types } = this.#init
+    const store = makeTarget(DEAD_LETTERS_TYPE, nameOfActor(DEAD_LETTERS), types.find(DEAD_LETTERS_TYPE), [])
+    return client.call(store, method, args, { timeoutMs })
+  }
+
+  /** Once per boot, retries the letters that failed for lack of a method that this peer has. */
+  registryChanged(): void {
+    const { mesh } = this.#init
+    if (this.#offered === mesh.boot || !mesh.admitted || !isHost(mesh)) return
+    if (mesh.registry?.isPaused) return // [paused-mesh-begins-nothing]
+    if (mesh.registry?.shards.get(DEAD_LETTERS)?.notices === undefined) return
+    this.#offered = mesh.boot
+    outside(() => this.#call('retryWith', [mesh.boot])).catch(() => {
+      this.#offered = undefined
+    })
+  }
+}
+
+const nameOf = (actor: ActorKey): ActorName => ({ type: typeOfActor(actor), name: nameOfActor(actor) })

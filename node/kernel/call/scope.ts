@@ -1,0 +1,416 @@
+// The scope of the running code: the call to which it belongs. It leads `this.state` to the call's own draft, and gives
+// the calls to other actors their IDs. Timers and promises that a method leaves behind still run in its scope, which is
+// then closed. So their errors can be attributed to the actor (stray-errors.ts).
+//
+// The asynchronous context names the scope, and a batcher passes that on to the requests of strangers.
+//
+// - [node-is-never-undone] A request through the node joins nothing that a method could take back: neither its transaction,
+//   nor its outbox.
+
+import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
+import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { AnyRef } from '../../api/actor.ts'
+import { MeshUnavailableError, StateError } from '../../api/errors.ts'
+import {
+  type AlarmsView,
+  type Origin,
+  type RunningCall,
+  runAs,
+  running,
+  runningCall,
+  type Strayed,
+} from '../../api/running-call.ts'
+import type { ScheduledCall } from '../../api/schedule-types.ts'
+import type { WorkflowStatus } from '../../api/workflow-types.ts'
+import type { OwnRows } from '../../modules/queries/query-requests.ts'
+import type { Query } from '../../modules/watches/watch-frames.ts'
+import type { FlowRequest } from '../../modules/workflows/flow-requests.ts'
+import type { RunSpan } from '../../ports/tracing.ts'
+import type { Answer } from '../messages/frames.ts'
+import { toFrame } from '../messages/remote-error.ts'
+import type { Selection } from '../messages/selection.ts'
+import type { Attempt, RangeRead } from '../messages/transaction-frames.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import { Bypass } from './bypass.ts'
+import type { CallIdentity } from './call-numbers.ts'
+import { Cancellation } from './cancellation.ts'
+import type { NestedCall, NestedCalls } from './nested-calls.ts'
+import type { Target } from './target.ts'
+import { through } from './through.ts'
+import type { Waits } from './waits.ts'
+
+/** The scope of the running code; undefined outside of methods, and after the method returned. */
+export function currentScope(): CallScope | undefined {
+  const call = runningCall()
+  return call instanceof CallScope ? call : undefined
+}
+
+/** Whether the scope is that of a method in a transaction. Only `tx` enters the scope of a function, which has no chain. */
+export const isTransactingMethod = (scope: CallScope | undefined): boolean =>
+  scope?.transaction !== undefined && scope.chain.length > 0
+
+/** Leaves the scope, and keeps the rest of the asynchronous context. */
+export const withoutScope = <T>(start: () => T): T => running.run(undefined, start)
+
+/** Starts a request through the node [node-is-never-undone]. */
+export const asNode = <T>(start: () => T): T =>
+  isTransactingMethod(currentScope()) ? withoutScope(start) : start()
+
+export const OF_NODE = through(asNode)
+
+/** The key of a method of every actor's context, which ties a reference to one of its calls (execute/context.ts). */
+export const OWN_REF = Symbol('own reference')
+
+/** The error handler of the object whose code runs, or which started it. Undefined for code of the app. */
+export const currentStrayed = (): Strayed | undefined => running.getStore()?.strayed
+
+/** Runs work that belongs to no call. Its uncaught errors stay those of the running code. */
+export const besideCalls = <T>(work: () => T): T => runAs({ open: false, strayed: currentStrayed() }, work)
+
+/** A call's view of its actor's state. */
+export interface CallState {
+  /** The read set of a watched method. */
+  readonly reads?: { addPresence(): void; addEverything(): void } | undefined
+  /** Encodes the method's result. Call it before {@link finish}. */
+  encodeResult(result: unknown): Uint8Array
+  /** Returns the change as encoded patches, or undefined if there is none. Throws for values that cannot be stored. */
+  finish(): Uint8Array | undefined
+  /** The same for a checkpoint, after which the method goes on. */
+  changeSoFar?(): Uint8Array | undefined
+  /** A checkpoint has led to that state, so the next change is the one since then. */
+  saved?(copy: StateCopy): void
+  discard(): void
+}
+
+/** What a method has done since its last checkpoint, or since its run began. */
+export interface Checkpoint {
+  readonly patches: Uint8Array | undefined
+  /** It has made a write, changed its task queue or drawn a random ID [checkpoint-renumbers-calls]. */
+  readonly hasUsedIds: boolean
+}
+
+/** A running call's access to its actor's task queue. */
+export interface TaskQueueView extends AlarmsView {
+  readonly info: TypeInfo
+  /** Throws TaskQueueFullError. */
+  send(target: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array, version?: number): void
+}
+
+/** The workflows and alarms that belong to the state which a read sees. */
+export type TaskQueueLists = Pick<RunningCall, 'workflows' | 'alarms'>
+
+/** For the code of a workflow: its method, or a function that it has given to a step or a turn. */
+export interface FlowScope {
+  readonly place: 'workflow' | 'step' | 'turn' | 'update'
+  /** Settles with the outcome of a name, whose result is encoded. Never settles if the workflow goes on elsewhere. */
+  readonly ask: (request: FlowRequest) => Promise<Uint8Array>
+}
+
+/** A call as a part of a transaction. */
+export interface JoinedCall {
+  readonly identity: CallIdentity
+  readonly transaction: Attempt
+  readonly seed: Seed
+  /** Call it with the host's answer, if there was one. Returns an error that replaces the outcome, or undefined. */
+  readonly ended: (answer: Answer | undefined, error?: unknown) => unknown
+}
+
+/** For code that runs in a transaction (transaction/calls.ts). */
+export interface InTransaction {
+  readonly isCommitted: boolean
+  /** The state of the running method. */
+  draft: CallState | undefined
+  /** Throws if the call cannot take part, or the attempt is over. */
+  join(call: NestedCall): JoinedCall
+  /** The time of this query counts as waiting, and not as that of slow code. */
+  waitFor<Result>(query: Promise<Result>): Promise<Result>
+  /** The rows in that index of the actors that the transaction has changed. `definition`: that of the reader's class. */
+  changedRows(type: string, index: string, definition: string | undefined): Promise<readonly OwnRows[]>
+  /** The commit checks that no other call has moved a row in that range. */
+  addRange(read: RangeRead): void
+}
+
+/** Answers the calls and queries of a watched method, with encoded results, and runs it again when they change (watches/reading.ts). */
+export interface WatchedReads {
+  /** How many of them have no answer yet. */
+  readonly waiting: number
+  call(target: Target, query: Query, mustExist: boolean): Promise<Uint8Array>
+  select(type: string, index: string, selection: Selection): Promise<Uint8Array>
+  /** `info`: the class that the reader has named, if any. */
+  state(actor: ActorKey, info: TypeInfo | undefined): Promise<Uint8Array>
+}
+
+export const lateCall = (): StateError =>
+  new StateError(
+    'this request comes from a transaction whose code has returned or failed, so it is not made. Await all work inside the transaction, or use ref.send. Afterwards, take new references from the node or from this.context',
+  )
+
+type Outbox = Pick<TaskQueueView, 'send'>
+
+interface Lease {
+  readonly deadline: number
+}
+
+export interface CallScopeInit {
+  readonly transaction?: InTransaction | undefined
+  readonly watched?: WatchedReads | undefined
+  /** Takes the sends of code that has no actor. */
+  readonly outbox?: Outbox | undefined
+  /** Undefined in hooks, which may run again: the calls that they make get independent IDs. */
+  readonly calls?: NestedCalls | undefined
+  /** For a method, a step or a turn. A function, because most never need it. */
+  readonly seed?: (() => Seed) | undefined
+  readonly flow?: FlowScope | undefined
+  /** For a read. */
+  readonly lists?: TaskQueueLists | undefined
+  readonly lowWaterMarks: CallLowWaterMarks
+  /** The actors that wait for this call, beginning with the root call's, and its own actor. */
+  readonly chain: readonly ActorKey[]
+  /** When the caller stops waiting, on the clock of this peer. */
+  readonly deadline: number
+  /** Has a later deadline, once the lease of the call was renewed (long-calls.ts). */
+  readonly lease?: Lease | undefined
+  /** As in `CallFrame`. */
+  readonly isTimed?: boolean | undefined
+  readonly cancellation: Cancellation
+  /** Resolves when others may see the state that the call has seen [output-gate]. */
+  readonly gate: () => Promise<void>
+  /** Stores a checkpoint. Only for a method that may write, outside of a transaction. */
+  readonly save?: ((checkpoint: Checkpoint) => Promise<void>) | undefined
+  /** False once this run is discarded. The call may still run, but can make no further calls. */
+  readonly goesOn?: () => boolean
+  /** True once another run may make this one's calls again, with the same IDs [abandoned-run-stops-calling]. */
+  readonly isOver?: () => boolean
+  /** Undefined for reads of a copy, and in a worker, whose calls the peer's thread makes. */
+  readonly waits?: Waits
+  readonly span?: RunSpan | undefined
+  /** Undefined in read-only methods, which write no record. */
+  readonly taskQueue: TaskQueueView | undefined
+}
+
+/** The defaults for code that runs without a caller. */
+export const ownScope = (actor: ActorKey): Omit<CallScopeInit, 'gate'> => ({
+  lowWaterMarks: { own: 0, all: 0 },
+  chain: [actor],
+  deadline: Number.POSITIVE_INFINITY,
+  cancellation: new Cancellation(),
+  taskQueue: undefined,
+})
+
+export class CallScope implements RunningCall {
+  readonly owner: object
+  /** The state behind `this.state`. Undefined if the method runs in a worker, which has its own. */
+  readonly draft: CallState | undefined
+  readonly calls: NestedCalls | undefined
+  readonly transaction: InTransaction | undefined
+  /** Defined in a transaction. */
+  readonly bypass: Bypass | undefined
+  readonly watched: WatchedReads | undefined
+  readonly #outbox: Outbox | undefined
+  readonly seed: (() => Seed) | undefined
+  /** How many random IDs the code has drawn. Undefined until it uses any ID of its context. */
+  drawn: number | undefined
+  readonly flow: FlowScope | undefined
+  readonly #lists: TaskQueueLists | undefined
+  readonly lowWaterMarks: CallLowWaterMarks
+  readonly chain: readonly ActorKey[]
+  readonly #deadline: number
+  readonly #lease: Lease | undefined
+  readonly isTimed: boolean | undefined
+  readonly #cancellation: Cancellation
+  open = true
+  readonly #gate: () => Promise<void>
+  readonly #goesOn: (() => boolean) | undefined
+  readonly isOver: (() => boolean) | undefined
+  readonly #taskQueue: TaskQueueView | undefined
+  readonly waits: Waits | undefined
+  readonly strayed: Strayed | undefined
+  readonly origin: Origin | undefined
+  readonly #span: RunSpan | undefined
+  #passed: Promise<void> | undefined
+  readonly #save: CallScopeInit['save']
+  /** The executor, unless the method only reads. */
+  checkpointer: { checkpoint(scope: CallScope): Promise<void> } | undefined
+  /** The calls to other actors that may write, and have no answer yet. Undefined until the method makes one. */
+  #writes: { open: number; answered?: () => void } | undefined
+  /** It has made a write or changed its task queue since its last checkpoint. */
+  #hasActed = false
+
+  constructor(init: CallScopeInit, owner: object, draft?: CallState, strayed?: Strayed, origin?: Origin) {
+    this.owner = owner
+    this.draft = draft
+    this.calls = init.calls
+    this.transaction = init.transaction
+    if (init.transaction) init.transaction.draft = draft
+    this.bypass = init.transaction && new Bypass()
+    this.watched = init.watched
+    this.#outbox = init.outbox
+    this.seed = init.seed
+    this.flow = init.flow
+    this.#lists = init.lists
+    this.lowWaterMarks = init.lowWaterMarks
+    this.chain = init.chain
+    this.#deadline = init.deadline
+    this.#lease = init.lease
+    this.isTimed = init.isTimed
+    this.#cancellation = init.cancellation
+    this.#gate = init.gate
+    this.#save = init.save
+    this.#goesOn = init.goesOn
+    this.isOver = init.isOver
+    this.#taskQueue = init.taskQueue
+    this.waits = init.waits
+    this.strayed = strayed
+    this.origin = origin
+    this.#span = init.span
+  }
+
+  /** When the caller stops waiting, as far as that is known now. */
+  get deadline(): number {
+    return Math.max(this.#deadline, this.#lease?.deadline ?? Number.NEGATIVE_INFINITY)
+  }
+
+  run<T>(work: () => T): T {
+    const { bypass } = this
+    const span = this.#span
+    const watched = bypass === undefined ? work : () => bypass.watch(work)
+    return runAs(this, span === undefined ? watched : () => span.within(watched))
+  }
+
+  /** The same reference, as one that this call has made. The function of a transaction has no actor, and `tx` does that. */
+  own(ref: AnyRef): AnyRef {
+    const { context } = this.owner as { context?: { [OWN_REF](ref: AnyRef, maker: CallScope): AnyRef } }
+    return context?.[OWN_REF](ref, this) ?? ref
+  }
+
+  /** Returns the task queue if the method may change it. `what`: the intended action, for the error. */
+  changing(what: string): TaskQueueView {
+    this.#hasActed = true
+    if (this.#taskQueue !== undefined) return this.#taskQueue
+    if (this.flow !== undefined) throw this.outsideTurn(what)
+    throw new StateError(
+      `a read-only method of ${this.chain.at(-1)} can't ${what}, because that changes the actor. Do it in a method that is neither listed in readOnly nor onDeactivate`,
+    )
+  }
+
+  workflows(): readonly WorkflowStatus[] {
+    return this.#taskQueue?.workflows.list() ?? this.#listing('workflows').workflows()
+  }
+
+  alarms(): readonly ScheduledCall[] {
+    return this.#taskQueue?.list() ?? this.#listing('alarms').alarms()
+  }
+
+  #listing(what: keyof TaskQueueLists): TaskQueueLists {
+    this.draft?.reads?.addEverything() // A read set has no places for these lists.
+    if (this.#lists !== undefined) return this.#lists
+    if (this.flow !== undefined) throw this.outsideTurn(`list ${what}`)
+    throw new StateError(
+      `${this.chain.at(-1)} can't list its ${what} in onDeactivate. Do it in another method`,
+    )
+  }
+
+  /** The error for a workflow that uses its actor outside of a turn. `what`: the intended action. */
+  outsideTurn(what: string): StateError {
+    const instead =
+      this.flow?.place === 'step'
+        ? "Write const value = await flow.turn('a name', () => …) before or after the step, or update(() => …) inside it"
+        : `Write await flow.turn('a name', () => …)${this.flow?.place === 'update' ? ' before or after the step' : ''}`
+    return this.mistake(new StateError(`a workflow can ${what} only in a turn. ${instead}`))
+  }
+
+  /** Fails the workflow, even if its code catches the returned error [bug-is-no-outcome]. */
+  mistake<Thrown>(error: Thrown): Thrown {
+    void this.flow?.ask({ kind: 'mistake', error: toFrame(error) })
+    return error
+  }
+
+  /** Makes a send. A turn of a workflow cannot await that, so a refusal is a mistake there: otherwise the send would be lost. */
+  sending<T>(send: (outbox: Outbox) => T): T | undefined {
+    try {
+      return send(this.#outbox ?? this.changing('send'))
+    } catch (error) {
+      if (this.flow?.place !== 'turn') throw error
+      return void this.mistake(error)
+    }
+  }
+
+  /** Aborted when the call is cancelled. */
+  get signal(): AbortSignal {
+    this.#cancellation.attribution = { strayed: this.strayed, origin: this.origin }
+    return this.#cancellation.signal
+  }
+
+  /** True if others than the caller may know about the call. */
+  get left(): boolean {
+    return this.#passed !== undefined
+  }
+
+  /** Counts a call of the method as open until the returned function is called, unless it is known to be a read. */
+  beginCall(target: TypeInfo | undefined, method: string): (() => void) | undefined {
+    if (target?.readOnly.has(method)) return undefined
+    this.#hasActed = true
+    this.#writes ??= { open: 0 }
+    const writes = this.#writes
+    writes.open++
+    return () => {
+      if (--writes.open === 0) writes.answered?.()
+    }
+  }
+
+  /** Resolves when no write of the method is open, and `pause` has let it take the answers. */
+  async writesAnswered(pause: () => Promise<void>): Promise<void> {
+    const writes = this.#writes
+    if (writes === undefined) return
+    do {
+      if (writes.open > 0) await new Promise<void>((answered) => Object.assign(writes, { answered }))
+      await pause()
+    } while (writes.open > 0)
+  }
+
+  checkpoint(): Promise<void> {
+    if (this.transaction !== undefined || this.flow !== undefined) return this.save(undefined)
+    return this.checkpointer?.checkpoint(this) ?? this.pass()
+  }
+
+  /** Rejects with StateError where there are no checkpoints. `hasUsedIds` is given for a method that runs in a worker. */
+  async save(
+    patches: Uint8Array | undefined,
+    hasUsedIds = this.#hasActed || Boolean(this.drawn),
+  ): Promise<void> {
+    if (this.#save === undefined) throw this.mistake(new StateError(this.#whyNoCheckpoint()))
+    this.#passed = undefined // The next calls depend on this record.
+    if (this.drawn !== undefined) this.drawn = 0
+    this.#hasActed = false
+    return this.#save({ patches, hasUsedIds })
+  }
+
+  #whyNoCheckpoint(): string {
+    const start = `${this.chain.at(-1)} can't take a checkpoint in a`
+    if (this.transaction !== undefined)
+      return `${start} transaction, which stores all of its changes or none. Make the transactions from a loop in an ordinary method`
+    return this.flow === undefined
+      ? `${start} hook. Put the work into a method, and start that with this.schedule.after(0, this.method)`
+      : `${start} workflow. Use update() in a step, or call a method of an actor that takes checkpoints`
+  }
+
+  /** All calls of a method share one gate, because they depend on the same state. */
+  async pass(): Promise<void> {
+    if (this.flow !== undefined && this.flow.place !== 'step')
+      throw this.mistake(
+        new StateError(
+          "a workflow can call actors only in a step. Write await flow.step('a name', () => ref.method()), or use ref.send in a turn. Indexes and feeds are read in a step, too",
+        ),
+      )
+    this.#passed ??= this.#gate()
+    this.#passed.catch(() => {}) // callers that wait for it get the error
+    await (this.waits?.leaving(this.#passed) ?? this.#passed)
+    if (this.#goesOn?.() === false)
+      throw new MeshUnavailableError(
+        `${this.chain.at(-1)} has left this peer, or the method or step that made this call has ended. Await the call, or use ref.send`,
+        { executed: 'no' },
+      )
+  }
+}

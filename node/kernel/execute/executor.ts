@@ -1,0 +1,135 @@
+// An executor holds the object of an actor and runs its methods, either in this thread (local-executor.ts) or in a
+// worker thread (workers/worker-executor.ts). It only returns the encoded results and changes. The caller of the
+// executor has the journal, and makes the calls to other actors.
+//
+// - [uncommitted-work-is-void] The work of an executor counts only once the caller has committed it. Unfinished work of
+//   a lost executor is discarded.
+// - [states-in-commit-order] An executor sees states in the order of their commits: it gets `changed` for every record
+//   before any work on that state.
+// - [executor-fails-alone] An executor is lost at most once, without others, and with a cause. After that it does
+//   nothing, and another one replaces it.
+
+import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import type { Origin } from '../../api/running-call.ts'
+import type { CallScopeInit } from '../call/scope.ts'
+import type { Place } from '../draft/footprint.ts'
+import type { ErrorFrame } from '../messages/remote-error.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import type { Context } from './context.ts'
+
+/** The state after one record. To use it after an `await`, call `copy.hold()`. */
+export interface Version {
+  readonly copy: StateCopy
+  /** About the size of the encoded state. */
+  readonly bytes: number
+  /** As in `StoredState`. They stay the same while an executor lives. */
+  readonly fields: readonly string[]
+}
+
+/** The current version of a log. */
+export const versionOf = ({ copy, bytes, fields }: Version): Version => ({
+  copy,
+  bytes,
+  fields,
+})
+
+/** One run of a method, or of a hook, whose result nobody gets. */
+export interface Invocation {
+  /** `watch` is a read whose result is compared with the last one. `workflow` and `step` get no state. */
+  readonly kind: 'write' | 'read' | 'watch' | 'hook' | 'workflow' | 'step'
+  readonly method: string
+  /** Runs this function of a workflow instead of the method (flow.ts). An unknown one does nothing. */
+  readonly closure?: number | undefined
+  /** Encoded. */
+  readonly args: Uint8Array
+  /** The ID of the workflow whose code it is. */
+  readonly workflow?: string
+  /** The run of a job is the same work whatever its `args`, which only say when it was due. */
+  readonly isJob?: boolean
+  readonly base: Version
+  readonly scope: CallScopeInit
+  /** For a watch: called if its method returns a promise. */
+  readonly detach?: (() => void) | undefined
+  /** A read or a watch that must not use the object, although its class has `getState` (activation/overtaking.ts). */
+  readonly overtakes?: boolean | undefined
+}
+
+/** The result of a method, and its change of the state. `left`: it called other actors, or asked for a checkpoint. */
+export interface Done {
+  /** Encoded. Empty if a watch gets `value` instead. */
+  readonly result: Uint8Array
+  /** Has parts of the state on which the method ran, and stays as it is while that is held. */
+  readonly value?: unknown
+  /** For a watch: all that its result depends on, if that is known. */
+  readonly reads?: Place | undefined
+  readonly patches: Uint8Array | undefined
+  readonly left: boolean
+  /** It has used an ID of its context, which an outside service may know now. */
+  readonly hasUsedId?: boolean
+}
+
+/** A method that threw has changed nothing. */
+export type Outcome = Done | { readonly error: ErrorFrame }
+
+export interface Executor {
+  /** The encoded state that the constructor has set. Stored states get their missing fields from it. */
+  readonly initial: Uint8Array
+  /**
+   * Gives the object its first state. `isInitial`: the state from its constructor. Call it once, before any work.
+   * Rejects with UnfitState if the class cannot use the state, or with ExecutorLost.
+   */
+  begin(version: Version, isInitial: boolean): Promise<void>
+  /** Replaces the object by a new one with this state [failure-discards-object]. Rejects like the opening and `begin`. */
+  renew(version: Version): Promise<void>
+  /** Its thread is busy with code that has run for a while. */
+  readonly isComputing?: boolean
+  /**
+   * Returns at once if the method returns no promise. Throws or rejects only with ExecutorLost, or for a read or a watch with
+   * RunAgain. Such a run can also be lost alone, with the thread in which it ran.
+   */
+  run(work: Invocation): Outcome | Promise<Outcome>
+  /** A write has ignored its cancellation, and its end is recorded. If it still computes, the executor is lost. */
+  dropped?(): void
+  /** A record has changed the state. */
+  changed(version: Version, patches: Uint8Array): void
+  /** A record was made, or the object is about to end. Only the mesh's own classes are notified (reserved.ts). */
+  notify(isEnding: boolean): void
+  /** Throws ExecutorLost if the executor was lost. */
+  check(): void
+  /** Ends the object and whatever it is doing. Can be called again without effect. */
+  end(): void
+}
+
+export interface ExecutorInit {
+  readonly info: TypeInfo
+  readonly context: Context
+  /** Encoded arguments of the constructor; empty for none. */
+  readonly init: Uint8Array
+  /** The work for which the object is made, if that is not the start of its actor. */
+  readonly origin?: Origin
+  /** Aborted if the executor is no longer needed, whatever it is doing. */
+  readonly signal: AbortSignal | undefined
+  /**
+   * The executor was lost [executor-fails-alone], perhaps before it was opened. Never called after `end`. `wasCancelled`: it
+   * was ended to stop cancelled work, which is no failure.
+   */
+  readonly lost: (executor: Executor, cause: string, wasCancelled: boolean) => void
+  /** Reports an error of the object's code that nobody has caught, perhaps long after its end (stray-errors.ts). */
+  readonly strayed: (error: unknown) => void
+}
+
+/** Makes an object. Rejects with the constructor's error, or with ExecutorLost. */
+export type OpenExecutor = (init: ExecutorInit) => Promise<Executor>
+
+/** The executor failed, and its unfinished work is discarded. Used only inside the host. */
+export class ExecutorLost extends Error {
+  override name = 'ExecutorLost'
+}
+
+/** A read or a watch has to be issued again, on the newest state. Used only inside the host. */
+export class RunAgain extends Error {
+  override name = 'RunAgain'
+}
+
+/** Twice the default time-out of a call, because a start may call other actors that are being restored. */
+export const ACTIVATE_MS = 60_000

@@ -1,0 +1,146 @@
+// One object of a user's class. It gets its context, and `this.state` leads to the draft of the running call.
+
+import { createHash } from 'node:crypto'
+import { types } from 'node:util'
+import { checkUser, encode } from '../../../checkpoint/records/codec.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
+import type { ActorContext, AnyActor } from '../../api/actor.ts'
+import { construct } from '../../api/actor.ts'
+import { StateError } from '../../api/errors.ts'
+import { type CallScope, currentScope } from '../call/scope.ts'
+import { isObject } from '../draft/diff.ts'
+import { Draft } from '../draft/draft.ts'
+import { membersOf } from '../draft/inherited.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import { callOf } from './open-calls.ts'
+import { ownInitial } from './own-state.ts'
+
+export interface Instance {
+  readonly actor: AnyActor
+  /** The encoded state that the constructor has set. Throws UnserialisableValue if it cannot be stored. */
+  readonly initial: () => Uint8Array
+}
+
+/** Throws the constructor's errors. */
+export function makeInstance(info: TypeInfo, context: ActorContext, make: () => AnyActor): Instance {
+  const actor: AnyActor = construct(context, make)
+  if (info.ownState) return { actor, initial: () => ownInitial(info.name, actor) }
+  const initial: unknown = Object.hasOwn(actor, 'state') && actor.state !== undefined ? actor.state : {}
+  if (typeof initial !== 'object' || initial === null) {
+    throw new StateError(`the state of ${info.name} starts as ${String(initial)}, but must be an object`)
+  }
+  refuseAliases(info.name, actor, initial)
+  withState(actor)
+  for (const method of info.transactions) guard(actor, method)
+  return { actor, initial: () => encode(initial, checkUser(initial, 'state', 0, true)) }
+}
+
+/**
+ * The stored state replaces the one that the constructor has made. So after `this.items = this.state.items` or
+ * `this.game = new Game(this.state.board)` in a constructor, methods would read and change an object that nothing stores.
+ */
+function refuseAliases(type: string, actor: AnyActor, initial: object): void {
+  const fields = objectsIn(actor).filter(([name]) => name !== 'state' && name !== 'context')
+  if (fields.length === 0) return
+  const parts = new Set([initial])
+  for (const part of parts)
+    if (!ArrayBuffer.isView(part))
+      for (const member of membersOf(part)) if (isObject(member)) parts.add(member)
+  const inner = fields.flatMap(([name, field]) =>
+    objectsIn(field).map(([key, member]) => [`${name}.${key}`, member] as const),
+  )
+  // A frozen object, such as a reference or a constant, is the same in both places for good.
+  const [alias] = [...fields, ...inner].find(([, value]) => parts.has(value) && !Object.isFrozen(value)) ?? []
+  if (alias !== undefined)
+    throw new StateError(
+      `the constructor of ${type} keeps a part of the first state in this.${alias}, where methods would neither see the stored state nor change it. Reach it through this.state in each call, for example with a getter of the class. If you mean a copy, keep snapshot(value)`,
+    )
+}
+
+/** The properties that have objects. It runs no getter and no trap, and leaves out the items of lists. */
+function objectsIn(holder: object): (readonly [name: string, value: object])[] {
+  if (types.isProxy(holder) || Array.isArray(holder) || ArrayBuffer.isView(holder)) return []
+  return Object.keys(holder).flatMap((name) => {
+    const value: unknown = Object.getOwnPropertyDescriptor(holder, name)?.value
+    return isObject(value) ? [[name, value] as const] : []
+  })
+}
+
+/** `this.give()` is an ordinary function call, which could not undo anything. So it needs a transaction around it. */
+function guard(actor: AnyActor, method: string): void {
+  const code = Reflect.get(actor, method) as (...args: unknown[]) => unknown
+  const value = (...args: unknown[]): unknown => {
+    const { transaction, origin } = callOf(actor.context) ?? {}
+    if (transaction !== undefined || origin?.method === method) return code.apply(actor, args)
+    throw new StateError(
+      `${actor.context.type}.${method} is a transaction, but was called as this.${method}() outside of one. List the calling method in options.transactions, too, or call it through a reference from a step or with ref.send`,
+    )
+  }
+  Object.defineProperty(actor, method, { value, configurable: true, writable: true })
+}
+
+/** Shared by all objects, to save memory. */
+const STATE = {
+  configurable: false,
+  enumerable: true,
+  get(this: AnyActor): unknown {
+    return draftOf(this).state
+  },
+  set(this: AnyActor, value: unknown): void {
+    const draft = draftOf(this)
+    draft.state = draft.adopt?.(value) ?? value
+  },
+}
+
+export const withState = (actor: AnyActor): AnyActor => Object.defineProperty(actor, 'state', STATE)
+
+/** The signal of the running call, for `this.context.signal`. */
+export function signalOf(context: ActorContext): AbortSignal {
+  return scopeOf(context, 'signal').signal
+}
+
+type IdName = 'callId' | 'idempotencyKey' | 'randomUUID'
+
+/** For `this.context`: 32 hex digits that are the same wherever the work runs [seed-outlasts-restore]. */
+export function idOf(context: ActorContext, meshId: string, wanted: IdName): string {
+  const scope = scopeOf(context, wanted)
+  if (scope.flow !== undefined && wanted !== 'randomUUID')
+    throw new StateError(
+      `a workflow has no ${wanted}. Use the key of a step: flow.step('a name', ({ key }) => …)`,
+    )
+  const { id, key, throws = 0 } = seedIn(scope, wanted)
+  scope.drawn ??= 0
+  const attempt = wanted === 'callId' ? throws : 0
+  const name = wanted === 'randomUUID' ? `random ${id} ${scope.drawn++}` : `${key ?? id} ${attempt}`
+  return createHash('sha256').update(`${name} ${meshId}`).digest('hex').slice(0, 32)
+}
+
+export const timeOf = (context: ActorContext): Date => new Date(seedIn(scopeOf(context, 'time'), 'time').at)
+
+function seedIn(scope: CallScope, wanted: 'time' | IdName): Seed {
+  if (scope.seed !== undefined) return scope.seed()
+  if (scope.flow !== undefined) throw scope.outsideTurn(`use this.context.${wanted}`)
+  throw new StateError(
+    `${scope.chain.at(-1)} used ${wanted} in a hook or a watch, which has none. Use it in a method that is called`,
+  )
+}
+
+function scopeOf(context: ActorContext, wanted: 'signal' | 'time' | IdName): CallScope {
+  const scope = callOf(context)
+  if (scope !== undefined) return scope
+  throw new StateError(
+    `the ${wanted} of ${context.key} was used outside of its calls. Take it while the method runs: const { ${wanted} } = this.context`,
+  )
+}
+
+function draftOf(actor: AnyActor): Draft {
+  // A loop may come here for each number. Reading `actor.context` would take as long as all the rest.
+  const current = currentScope()
+  const scope = current?.owner === actor ? current : callOf(actor.context)
+  if (scope?.draft instanceof Draft) return scope.draft
+  if (scope?.flow !== undefined) throw scope.outsideTurn('use this.state')
+  const { key, type, name } = actor.context
+  throw new StateError(
+    `the state of ${key} was used outside of its calls (in a timer, a callback or after the method returned), where changes are not kept. Await the work inside the method. Instead of a timer, write this.schedule.every(ms, this.method). In a callback, call a method: this.context.actor(${type}, ${JSON.stringify(name)}).method()`,
+  )
+}

@@ -1,0 +1,154 @@
+// Converts one stored state for another release of its class. Nothing here stores anything: an owner does that with the
+// result (activation/converter.ts), and a check before a deployment only looks at it.
+//
+// - [migration-makes-no-nan] A migration fails if it makes NaN of a state that had none. That is what arithmetic on a missing
+//   field gives, and once it is stored, the old value is gone.
+
+import { types } from 'node:util'
+import { decodeArguments, decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { Stored } from '../../../checkpoint/records/replay.ts'
+import { NO_ARGUMENTS } from '../call/target.ts'
+import { pathTo } from '../draft/diff.ts'
+import { Shield } from '../draft/inherited.ts'
+import { fieldsAfter, hasFields, withNewFields } from '../draft/new-fields.ts'
+import { textOf } from '../messages/remote-error.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+
+export type { Stored }
+
+/**
+ * The start fails until another version of the class runs here, or its module can be loaded. The actor does not end
+ * because of that.
+ */
+export class UnfitState extends Error {
+  override name = 'UnfitState'
+}
+
+/** The state is not converted during the first pause of its actor's quarantine. Usually it is sound, and fits afterwards. */
+export class SuspectedState extends UnfitState {}
+
+/** Among the fields of a state that a feed has passed over [skipped-state-returns]. No path looks like it. */
+export const SKIPPED = '!'
+
+/** All steps of a conversion. `construct` resolves with the initial state for these arguments. Rejects with UnfitState. */
+export async function inPresentShape(
+  info: TypeInfo,
+  stored: Stored,
+  makeRef: MakeRef,
+  construct: (init: Uint8Array) => Promise<object>,
+): Promise<Stored> {
+  const migrated = inCurrentVersion(info, stored, makeRef)
+  const initial = await construct(migrated.init ?? NO_ARGUMENTS).catch((error: unknown) => {
+    throw new UnfitState(`its constructor failed: ${textOf(error)}${adviceForArguments(migrated)}`)
+  })
+  return completed(info, stored, migrated, initial)
+}
+
+/** For a constructor that has thrown. */
+export const adviceForArguments = ({ init }: Pick<Stored, 'init'>): string =>
+  init?.length
+    ? '. It has got the stored arguments. If it takes others now, raise the version, and change them in static migrate(state, fromVersion, args)'
+    : ''
+
+/** The step before the constructor. Returns the same object if nothing changes. Throws UnfitState. */
+export function inCurrentVersion(
+  { name, version, type }: TypeInfo,
+  marked: Stored,
+  makeRef: MakeRef,
+): Stored {
+  const { state, version: from, fields, init } = marked
+  const stored = fields.includes(SKIPPED)
+    ? { state, version: from, fields: fields.filter((path) => path !== SKIPPED), init }
+    : marked
+  if (from === version) return stored
+  if (from > version)
+    throw new UnfitState(
+      `its state has version ${from} of ${name}, but this peer has version ${version}. Start this peer with the newer class`,
+    )
+  if (type.migrate === undefined)
+    throw new UnfitState(
+      `its state has version ${from} of ${name}, but the class has version ${version} and no static migrate(state, fromVersion). Add one`,
+    )
+  try {
+    return converted(stored, version, makeRef, (state, args) => type.migrate!(state, from, args))
+  } catch (error) {
+    throw new UnfitState(`${name}.migrate failed for a state of version ${from}: ${textOf(error)}`)
+  }
+}
+
+/** The step after the constructor, which has made `initial`. Returns `stored` itself if nothing changes. Throws UnfitState. */
+export function completed(info: TypeInfo, stored: Stored, migrated: Stored, initial: object): Stored {
+  const filled = withNewFields(migrated, initial)
+  const refusal = stored.version === info.version ? undefined : whySchemaRefuses(info, filled.state)
+  if (refusal !== undefined)
+    throw new UnfitState(`${info.name}.migrate has got a state of version ${stored.version}, and ${refusal}`)
+  return filled === stored ? stored : { ...filled, init: migrated.init }
+}
+
+/** For a rollback. Throws UnfitState. */
+export function inOlderVersion(info: TypeInfo, stored: Stored, to: number, makeRef: MakeRef): Stored {
+  const current = inCurrentVersion(info, stored, makeRef)
+  try {
+    return converted(current, to, makeRef, (state, args) => info.type.downgrade!(state, to, args))
+  } catch (error) {
+    throw new UnfitState(`${info.name}.downgrade failed for version ${to}: ${textOf(error)}`)
+  }
+}
+
+/** Undefined if the class has no schema, or that accepts the state. What the schema makes of the state is not used. */
+export function whySchemaRefuses({ name, type }: TypeInfo, state: object): string | undefined {
+  try {
+    const result = type.schema?.['~standard'].validate(state)
+    if (types.isPromise(result)) {
+      result.catch(() => {}) // Nobody waits for it.
+      return `${name}.schema has thrown, or is asynchronous. It must judge a state at once`
+    }
+    const [issue] = (result as Awaited<typeof result>)?.issues ?? []
+    const path = issue?.path?.map((part) => `.${String(typeof part === 'object' ? part.key : part)}`) ?? []
+    return issue && `${name}.schema refuses state${path.join('')}: ${issue.message}`
+  } catch (error) {
+    return `${name}.schema has thrown: ${textOf(error)}`
+  }
+}
+
+/** Works on copies, so a conversion that throws half-way has changed nothing. */
+function converted(
+  stored: Stored,
+  version: number,
+  makeRef: MakeRef,
+  convert: (state: unknown, args: unknown[]) => unknown,
+): Stored {
+  const args = stored.init?.length ? (decodeArguments(stored.init, makeRef) as unknown[]) : []
+  const shield = new Shield() // Users have chosen the stored keys, too.
+  let next: unknown
+  try {
+    next = convert(shield.cover(decodeUser(encode(stored.state), makeRef)), args)
+  } finally {
+    shield.lift()
+  }
+  if (typeof next !== 'object' || next === null || types.isPromise(next))
+    throw new TypeError(
+      `it returned ${types.isPromise(next) ? 'a promise' : String(next)}, but must return the state, an object, at once`,
+    )
+  const state = decodeUser(encodeUser(next, 'state'), makeRef) as object
+  const broken = placeOfNaN(state)
+  if (broken !== undefined && placeOfNaN(stored.state) === undefined)
+    // [migration-makes-no-nan]
+    throw new RangeError(
+      `it has made ${broken('state')} NaN. The old state may lack a field: give that a default, as in state.price ?? 0`,
+    )
+  const init = args.length === 0 ? undefined : encodeUser(args, 'arguments')
+  return { state, version, fields: fieldsAfter(stored, state), init }
+}
+
+/** If the value has NaN or an invalid date: a function from its own path to the path of that. */
+function placeOfNaN(value: unknown): ((path: string) => string) | undefined {
+  if (Number.isNaN(types.isDate(value) ? value.getTime() : value)) return (path) => path
+  const isTable = value instanceof Map || value instanceof Set || Array.isArray(value)
+  for (const [key, member] of isTable ? value.entries() : hasFields(value) ? Object.entries(value) : []) {
+    const inner = placeOfNaN(member)
+    if (inner !== undefined) return (path) => inner(pathTo(path, value as object, key))
+  }
+  return undefined
+}

@@ -1,0 +1,121 @@
+// Which call an actor's code belongs to, when it uses `this.state`, `this.schedule` or `this.context`.
+//
+// Usually the asynchronous context says so. But a connection that the app shares runs all callbacks in the context of
+// whoever opened it: the app, another actor, or an earlier call of this one. Such a callback belongs to the call that
+// its object is running now.
+//
+// - [ended-call-has-no-state] The promises and timers of a call that is over never reach a later call. Otherwise the
+//   rest of a method that has thrown could still change the state.
+// - [reads-are-isolated] A read never sees what a running method has changed, nor another state than its own. So if
+//   several calls run that see different states, a callback belongs to none.
+// - [no-guessed-members] A request joins a method's transaction only if the context names that method, or the method has got
+//   the reference. Any other request of its actor fails meanwhile, because it may be the method's own or a subscription's.
+
+import type { ActorContext, AnyActor } from '../../api/actor.ts'
+import { StateError } from '../../api/errors.ts'
+import { isSharable, running } from '../../api/running-call.ts'
+import { besideCalls, CallScope, currentScope, currentStrayed, lateCall } from '../call/scope.ts'
+import { type Through, through } from '../call/through.ts'
+import { Draft } from '../draft/draft.ts'
+
+interface OpenCall {
+  readonly scope: CallScope
+  readonly kind: 'write' | 'read' | 'watch' | 'hook'
+  /** The state on which it began. */
+  readonly base: object
+}
+
+/** By the context of their object. Idle objects have no entry, because a host may have very many. */
+const open = new WeakMap<ActorContext, readonly OpenCall[]>()
+/** Calls that a callback has just reached. What it changes must not lock out the rest of it [reads-are-isolated]. */
+const reached = new WeakSet<CallScope>()
+
+const contextOf = (scope: CallScope): ActorContext => (scope.owner as AnyActor).context
+const writes = ({ kind }: OpenCall): boolean => kind === 'write' || kind === 'hook'
+
+export function openCall(call: OpenCall): void {
+  const context = contextOf(call.scope)
+  open.set(context, [...(open.get(context) ?? []), call])
+}
+
+export function closeCall(scope: CallScope): void {
+  scope.open = false
+  const context = contextOf(scope)
+  const others = open.get(context)?.filter((call) => call.scope !== scope) ?? []
+  if (others.length === 0) open.delete(context)
+  else open.set(context, others)
+}
+
+/** The call of the object with that context, if the asynchronous context names one. */
+export function namedCall(context: ActorContext): CallScope | undefined {
+  const scope = currentScope()
+  return scope !== undefined && contextOf(scope) === context ? scope : undefined
+}
+
+/**
+ * The way of the requests through one of an object's references, indexes or stores. `maker` is the call that has got it. An
+ * object may keep a reference for later calls, so a call that the asynchronous context names comes first.
+ */
+export const throughCall = (context: ActorContext, maker: CallScope | undefined): Through =>
+  through((start, awaited) => {
+    const named = namedCall(context)
+    // A workflow is open all the time, and only its steps and turns make requests.
+    const openMaker = maker?.open && maker.flow?.place !== 'workflow' ? maker : undefined
+    if (named && openMaker && named.transaction !== openMaker.transaction) throw unclear(context)
+    // A call of the actor itself waits its turn: that is how callbacks of no method reach the state.
+    const waitsItsTurn = awaited === context.key && !openMaker?.transaction
+    const call = named ?? (waitsItsTurn ? undefined : (openMaker ?? callOfStrayRequest(context, maker)))
+    if (call?.bypass) call.bypass.hasJoined = true
+    if (call !== undefined) return call === named ? start() : call.run(start)
+    const last = running.getStore()
+    if (
+      isRolledBack(maker) ||
+      (last instanceof CallScope && contextOf(last) === context && isRolledBack(last))
+    )
+      throw lateCall()
+    return besideCalls(start)
+  })
+
+const isRolledBack = (scope: CallScope | undefined): boolean =>
+  scope?.open === false && scope.transaction?.isCommitted === false
+
+/** For a request that neither its context nor its reference ties to an open call. Throws StateError [no-guessed-members]. */
+function callOfStrayRequest(context: ActorContext, maker: CallScope | undefined): CallScope | undefined {
+  const writer = candidates(context).find(writes)?.scope
+  if (writer?.transaction) throw unclear(context)
+  return maker === undefined ? writer : undefined
+}
+
+const unclear = ({ key }: ActorContext): StateError =>
+  new StateError(
+    `${key} takes part in a transaction, and it is not clear whether this request belongs to that. Get the reference from this.context in the method that uses it, outside of callbacks, and do not keep it in a field. A callback of no method can await a call of its own actor, which does the work`,
+  )
+
+/**
+ * The call of that object to which the running code belongs. Throws StateError if there are several
+ * [reads-are-isolated].
+ */
+export const callOf = (context: ActorContext): CallScope | undefined =>
+  namedCall(context) ?? callOfCallback(context)
+
+function callOfCallback(context: ActorContext): CallScope | undefined {
+  const calls = candidates(context)
+  const call = calls.find(writes) ?? calls.at(-1)
+  if (call === undefined || calls.length === 1 || reached.has(call.scope)) return call?.scope
+  const { scope, base } = call
+  const isChanged = scope.draft instanceof Draft && scope.draft.isChanged
+  if (isChanged || calls.some((other) => other.base !== base))
+    throw new StateError(
+      `a callback used ${context.key} while several of its calls run that see different states. Turn the callback into a promise, and use the state after awaiting it. Or pass AsyncResource.bind(callback), from node:async_hooks`,
+    )
+  reached.add(scope)
+  queueMicrotask(() => reached.delete(scope))
+  return scope
+}
+
+function candidates(context: ActorContext): readonly OpenCall[] {
+  const calls = open.get(context) ?? []
+  const isOwnContext = calls[0]?.scope.strayed === currentStrayed() // Each object has its own handler.
+  if (isOwnContext && !isSharable()) return [] // [ended-call-has-no-state]
+  return calls
+}

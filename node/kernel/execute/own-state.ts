@@ -1,0 +1,109 @@
+// Actors that keep their state in their own fields. The runtime calls `getState()` after each call, and
+// `loadState(state)` when it makes an object from a log.
+//
+// - [own-state-is-diffed] The log gets the result of `getState()` after a method has returned, as patches to the last
+//   written state. The actor never gets parts of the log's own state.
+// - [failure-discards-object] A failed call may have changed fields, and nobody knows which. So its object is
+//   discarded, and the next call gets one that is made from the log. So the call has changed nothing, like any other
+//   failed call [atomic-calls].
+// - [own-state-is-exclusive] Nothing runs alongside a call, not even reads, because there is only one set of fields.
+
+import { types } from 'node:util'
+import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import type { AnyActor, OwnState } from '../../api/actor.ts'
+import { StateError } from '../../api/errors.ts'
+import type { CallState } from '../call/scope.ts'
+import { difference, encodePatch } from '../draft/diff.ts'
+import type { UnknownFields } from '../draft/unknown-fields.ts'
+import { textOf } from '../messages/remote-error.ts'
+import { UnfitState } from './migration.ts'
+
+type OwnStateActor = AnyActor & OwnState<unknown>
+
+/**
+ * What `getState` gave after `loadState`, if that is not the stored state: another release may have had other fields, or
+ * another order. That is no change by a read, so reads are compared with this until the first write.
+ */
+const asLoaded = new WeakMap<AnyActor, unknown>()
+
+/** Reads the state of the object after a call has returned. */
+export class OwnCallState implements CallState {
+  readonly #type: string
+  readonly #actor: OwnStateActor
+  /** Not held, because no other call changes it before this one counts [own-state-is-exclusive]. */
+  #base: StateCopy
+  readonly #isRead: boolean
+  readonly #unknown: UnknownFields | undefined
+
+  constructor(type: string, actor: AnyActor, base: StateCopy, isRead: boolean, unknown?: UnknownFields) {
+    this.#unknown = unknown
+    this.#isRead = isRead
+    this.#base = base
+    this.#type = type
+    this.#actor = actor as OwnStateActor
+  }
+
+  encodeResult(result: unknown): Uint8Array {
+    return encodeUser(result, 'result')
+  }
+
+  saved(copy: StateCopy): void {
+    this.#base = copy
+  }
+
+  finish(): Uint8Array | undefined {
+    return this.changeSoFar()
+  }
+
+  changeSoFar(): Uint8Array | undefined {
+    if (!this.#isRead) asLoaded.delete(this.#actor)
+    const state = asLoaded.get(this.#actor) ?? this.#base.state
+    let patch = difference(state, stateOf(this.#type, this.#actor))
+    if (this.#unknown !== undefined) patch = this.#unknown.spare(state, patch) // [keep-unknown-fields]
+    return patch && encodePatch(state, patch)
+  }
+
+  discard(): void {
+    // The changes of the call go with its object [failure-discards-object].
+  }
+}
+
+/** The encoded first state of a new object. */
+export const ownInitial = (type: string, actor: AnyActor): Uint8Array =>
+  encodeUser(stateOf(type, actor as OwnStateActor), 'state')
+
+/** Throws UnfitState. */
+export function loadOwn(type: string, actor: AnyActor, state: object, makeRef: MakeRef): void {
+  const own = actor as OwnStateActor
+  try {
+    loadAtOnce(own, decodeUser(encode(state), makeRef)) // [own-state-is-diffed]
+  } catch (error) {
+    throw new UnfitState(`${type}.loadState failed: ${textOf(error)}`)
+  }
+  try {
+    const given = stateOf(type, own)
+    if (difference(state, given)) asLoaded.set(actor, decodeUser(encodeUser(given, 'state'), makeRef))
+  } catch {
+    // The next call runs `getState` again, and tells its caller what is wrong.
+  }
+}
+
+function loadAtOnce(actor: OwnStateActor, state: unknown): void {
+  const loaded: unknown = actor.loadState(state)
+  if (!types.isPromise(loaded)) return
+  loaded.catch(() => {})
+  throw new TypeError('it returned a promise. Load the state at once, and do asynchronous work in onActivate')
+}
+
+/** Checks that the state is an object. */
+function stateOf(type: string, actor: OwnStateActor): object {
+  const value: unknown = actor.getState()
+  if (typeof value !== 'object' || value === null || types.isPromise(value)) {
+    if (types.isPromise(value)) value.catch(() => {})
+    const what = types.isPromise(value) ? 'a promise' : String(value)
+    throw new StateError(`${type}.getState() gave ${what}: return the state, an object, at once`)
+  }
+  return value
+}

@@ -1,0 +1,146 @@
+// What this peer knows of the shapes of its classes. A class does not declare its fields: only its constructor shows them. So
+// they are learned from the objects that are made anyway, always with the name and the arguments of a real actor.
+//
+// - [stored-state-is-a-start] Any peer may run code of a class on a stored state: the replica of an index, a reader, or a host
+//   that tries a release. If that code ends its peer, the actor's start is blamed. While the start is quarantined, only its
+//   owner tries the code again, after a poison check. But an index function is withheld only from an actor that was named as
+//   the culprit, or has met a crash after its quarantine: three crashes in a row also hit innocent starts.
+
+import { hash } from 'node:crypto'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { type ActorKey, nameOfActor } from '../../../mesh/ids.ts'
+import { MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
+import type { ActorClass } from '../../api/actor.ts'
+import { type Attribution, type Origin, outside } from '../../api/running-call.ts'
+import { entriesIn } from '../../modules/queries/index-entries.ts'
+import type { Entries, IndexInfo } from '../../modules/queries/indexes.ts'
+import { runAppCode, startOf } from '../call/app-code.ts'
+import { fieldsOf } from '../draft/new-fields.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import {
+  inOlderVersion,
+  inPresentShape,
+  SKIPPED,
+  type Stored,
+  SuspectedState,
+  UnfitState,
+} from './migration.ts'
+
+/** Runs the constructor with these encoded arguments, as for a stand-in, and resolves with the state that it has set. */
+export type Construct = (info: TypeInfo, origin: Origin, args: Uint8Array) => Promise<object>
+
+export interface ShapesInit {
+  readonly makeRef: MakeRef
+  readonly construct: Construct
+  /** The number of lost hosts for which the actor's start is blamed. */
+  readonly lostWithStart: (actor: ActorKey) => number
+  /** Reports an error that code of the class has left uncaught. */
+  readonly strayed: (actor: ActorKey, error: unknown) => void
+}
+
+export const QUARANTINED = 'its start is quarantined'
+
+/** For a start that is blamed for `lost` hosts, which are at least `MOST_LOST`. */
+export const quarantinedState = (lost: number, why = QUARANTINED): UnfitState =>
+  lost < RELAPSED_LOST ? new SuspectedState(why) : new UnfitState(why)
+
+interface Shape {
+  /** Of the first object's fields. It never changes, because another one would begin another pass. */
+  readonly digest: string
+  /** The fields that every object has had so far. Others follow from its arguments, or from chance. */
+  readonly common: readonly string[]
+}
+
+export class Shapes {
+  readonly #init: ShapesInit
+  readonly #known = new WeakMap<ActorClass, Shape>()
+
+  constructor(init: ShapesInit) {
+    this.#init = init
+  }
+
+  /** Undefined until an object was made here. */
+  digestOf({ type }: TypeInfo): string | undefined {
+    return this.#known.get(type)?.digest
+  }
+
+  learn({ type }: TypeInfo, initial: object): readonly string[] {
+    const fields = fieldsOf(initial)
+    const { digest = hash('sha256', JSON.stringify(fields.toSorted()), 'base64url'), common = fields } =
+      this.#known.get(type) ?? {}
+    const own = new Set(fields)
+    this.#known.set(type, { digest, common: common.filter((path) => own.has(path)) })
+    return fields
+  }
+
+  /** Learns from the constructor of that actor. Its state is converted only if the arguments have to be. Never rejects. */
+  async learnFrom(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<void> {
+    const given = stored.init === undefined ? { ...stored, version: info.version } : stored
+    await this.preview(info, actor, given).catch(() => {})
+  }
+
+  /** True if the state is known to need no conversion. Otherwise only {@link preview} can tell. */
+  fits({ type, version }: TypeInfo, stored: Pick<Stored, 'version' | 'fields'>): boolean {
+    const { fields } = stored
+    const common = this.#known.get(type)?.common
+    if (stored.version !== version || common === undefined || fields.includes(SKIPPED)) return false
+    // Usually they are in the same order.
+    if (common.every((path, n) => fields[n] === path)) return true
+    const given = new Set(fields)
+    return common.every((path) => given.has(path))
+  }
+
+  /** What a conversion would store, or `stored` itself if that needs none. Rejects with UnfitState. */
+  async preview(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<Stored> {
+    this.#refuseQuarantined(actor)
+    return this.previewFor(info, startOf(actor), stored)
+  }
+
+  /** The same as a part of work that has passed its own poison check. */
+  async previewFor(info: TypeInfo, origin: Origin, stored: Stored): Promise<Stored> {
+    let declared: readonly string[] = []
+    const construct = async (args: Uint8Array): Promise<object> => {
+      const initial = await outside(() => this.#init.construct(info, origin, args))
+      declared = this.learn(info, initial)
+      return initial
+    }
+    const convert = () => inPresentShape(info, stored, this.#init.makeRef, construct)
+    const next = await runAppCode(this.#attributed(origin), convert)
+    const [had, has] = [new Set(stored.fields), new Set(next.fields)]
+    const isOther =
+      next.version !== stored.version ||
+      had.has(SKIPPED) ||
+      declared.some((path) => has.has(path) && !had.has(path))
+    return isOther ? next : stored
+  }
+
+  /** Whether this class can use the state as it is. If its constructor fails here, only the version counts. */
+  async canUse(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<boolean> {
+    if (stored.version !== info.version) return false
+    return this.fits(info, stored) || (await this.preview(info, actor, stored).catch(() => stored)) === stored
+  }
+
+  /** The state for a reader with an older class. Throws UnfitState. */
+  downgraded(info: TypeInfo, actor: ActorKey, stored: Stored, to: number): Stored {
+    this.#refuseQuarantined(actor)
+    return runAppCode(this.#attributed(startOf(actor)), () =>
+      inOlderVersion(info, stored, to, this.#init.makeRef),
+    )
+  }
+
+  /** The entries of a stored state in that index, or the error that says why there are none. */
+  entries(index: IndexInfo, actor: ActorKey, state: object): Entries | Error {
+    if (this.#init.lostWithStart(actor) >= RELAPSED_LOST) return new UnfitState(QUARANTINED) // [stored-state-is-a-start]
+    return entriesIn(index, state, nameOfActor(actor), this.#attributed(startOf(actor)))
+  }
+
+  /** [stored-state-is-a-start] */
+  #refuseQuarantined(actor: ActorKey): void {
+    const lost = this.#init.lostWithStart(actor)
+    if (lost >= MOST_LOST) throw quarantinedState(lost)
+  }
+
+  #attributed(origin: Origin): Attribution {
+    return { origin, strayed: (error) => this.#init.strayed(origin.actor, error) }
+  }
+}

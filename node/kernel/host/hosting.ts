@@ -1,0 +1,213 @@
+// Everything that belongs to one boot of this peer: its host and its journals. When the peer is fenced, it drops all
+// of this and makes a new one.
+
+import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { cutsOf } from '../../modules/watches/cuts.ts'
+import { HostedWatches } from '../../modules/watches/hosted-watches.ts'
+import type { Inputs } from '../../modules/watches/inputs.ts'
+import { RecentCommits } from '../../modules/watches/recent-commits.ts'
+import { SharedStopwatch } from '../../modules/watches/stopwatch.ts'
+import type { ReportUse } from '../../modules/workflows/limit-reports.ts'
+import { StepPlaces } from '../../modules/workflows/places.ts'
+import { type RuntimeLogger, reportSend, whatFollows } from '../../ports/runtime-events.ts'
+import { Backlog } from '../activation/backlog.ts'
+import { isOver } from '../activation/callers.ts'
+import type { Culprits } from '../activation/culprits.ts'
+import { Elsewhere } from '../activation/elsewhere.ts'
+import { PoisonChecks } from '../activation/poison-checks.ts'
+import { ShardReports } from '../activation/shard-reports.ts'
+import { ActorTurns } from '../activation/turns.ts'
+import { NO_ARGUMENTS } from '../call/target.ts'
+import { Context, type Reachable } from '../execute/context.ts'
+import type { Construct } from '../execute/shapes.ts'
+import { plainError, toFrame } from '../messages/remote-error.ts'
+import { JournalWriter } from '../storage/write/journal-writer.ts'
+import { WakeUps } from '../task-queue/alarm-clock.ts'
+import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
+import { isPausedFor } from '../task-queue/pause.ts'
+import type { TaskQueueServices } from '../task-queue/services.ts'
+import { Sleepers } from '../task-queue/sleepers.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+import { Host, type HostedModule } from './host.ts'
+import type { HostInit } from './residents.ts'
+
+/** What outlasts a boot. */
+export interface PeerParts
+  extends Pick<
+    HostInit,
+    'mesh' | 'clock' | 'reader' | 'types' | 'limits' | 'events' | 'makeRef' | 'heapUsed' | 'shapes'
+  > {
+  /** Lets other work run between two slices of long work. */
+  readonly pause: () => Promise<void>
+  readonly logger: RuntimeLogger
+}
+
+export interface HostingInit
+  extends PeerParts,
+    Pick<HostInit, 'isOnDisk' | 'openExecutor' | 'onChange' | 'indexing' | 'coordinator' | 'waits'>,
+    Pick<TaskQueueServices, 'target' | 'deliver' | 'eraseLetters' | 'holdAlarm' | 'isLeaving'> {
+  readonly reachable: Reachable
+  readonly modules: readonly HostedModule[]
+  readonly culprits: Culprits
+  readonly reportUse: ReportUse
+  readonly inputs: Inputs
+}
+
+export interface Hosting {
+  readonly host: Host
+  readonly journals: JournalWriter
+  readonly watches: HostedWatches
+  readonly commits: RecentCommits
+  readonly initialState: Construct
+}
+
+export function makeHosting(init: HostingInit): Hosting {
+  const { mesh, clock, logger, events } = init
+  const { boot } = mesh
+  const journals = new JournalWriter({
+    mesh,
+    clock,
+    records: init.reader.records,
+    // The states in memory may depend on records that are lost, so this boot must not answer anything more.
+    failed: (cause) => {
+      if (mesh.boot !== boot) return
+      logger.warn(
+        { err: cause },
+        'a journal failed. The actors here pause until this peer has joined the mesh again',
+      )
+      host.stop(cause)
+    },
+  })
+  const context = (
+    { key, restarts, epoch }: Pick<ActorEntry, 'key' | 'restarts' | 'epoch'>,
+    restored: boolean,
+  ): Context =>
+    new Context(
+      {
+        meshId: firstMeshId(init),
+        key,
+        peer: mesh.self,
+        boot,
+        restarts,
+        restored,
+        epoch,
+      },
+      init.reachable,
+    )
+  const wakeUps = new WakeUps(
+    clock,
+    (actor) => host.wake(actor),
+    (actor) => mesh.quota.isFull || isPausedFor(mesh.registry, actor),
+  )
+  const warn = ({ key }: Pick<ActorEntry, 'key'>, text: string, error: unknown): void =>
+    logger.warn({ actor: key, err: plainError(toFrame(error)) }, text)
+  const turns = new ActorTurns(clock, init.pause)
+  const commits: RecentCommits = new RecentCommits({
+    clock,
+    stamps: mesh.stamps,
+    mostBytes: init.limits.watchBytes / 2,
+    arrivedAt: (key) => host.arrivedAt(key),
+  })
+  const watches: HostedWatches = new HostedWatches({
+    ...init.limits,
+    clock,
+    makeRef: init.makeRef,
+    inputs: init.inputs,
+    commits,
+    takeCut: cutsOf(mesh, clock),
+    stopwatch: new SharedStopwatch(clock),
+    turn: async () => turns.take(async () => {}),
+    admit: (frame) => host.admitWatch(frame),
+    watchable: (entry) => host.watchable(entry),
+    statusOf: (watcher) => mesh.registry?.boots.get(watcher)?.status,
+  })
+  const host: Host = new Host(
+    {
+      ...init,
+      watches,
+      commits,
+      boot,
+      wakeUps,
+      taskQueue: taskQueueServices(init, wakeUps),
+      journals,
+      slicing: { ...init.limits, pause: init.pause },
+      warn,
+      strayed: (entry, error) => {
+        events.strayed?.({ actor: entry.key, epoch: entry.epoch, error })
+        warn(entry, 'nobody caught an error of this actor', error)
+      },
+      context,
+      isGone: (caller) => isOver(mesh.registry, caller),
+      turns,
+      drains: new Map(),
+      backlog: new Backlog(clock, turns, init.limits),
+      reports: new ShardReports({ mesh, clock, boot }),
+      poisonChecks: new PoisonChecks({ mesh, clock, boot, culprits: init.culprits }),
+      elsewhere: new Elsewhere({ mesh, clock }),
+      reportRecovered: ({ key, epoch }: ActorEntry, { sequence, segment }) => {
+        logger.info({ actor: key, epoch, sequence }, 'actor restored')
+        events.recovered?.({ actor: key, epoch, sequence, journal: segment.journal })
+      },
+    },
+    init.modules,
+  )
+  const initialState: Hosting['initialState'] = async (info, origin, args) => {
+    const key = origin.actor
+    const executor = await init.openExecutor({
+      info,
+      origin,
+      context: context({ key, restarts: 0, epoch: 0 }, false),
+      init: args,
+      signal: undefined,
+      lost: () => {},
+      strayed: (error) => warn({ key }, 'nobody caught an error of this actor', error),
+    })
+    executor.end()
+    return decodeUser(executor.initial, init.makeRef) as object
+  }
+  return { host, journals, watches, commits, initialState }
+}
+
+function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServices {
+  const { mesh, clock, logger, events, reportUse } = init
+  const toDeadLetters =
+    (method: string) =>
+    (n: number, argument: unknown): TaskQueueChange => [
+      'send',
+      n,
+      DEAD_LETTERS,
+      0,
+      method,
+      encode([argument]),
+      NO_ARGUMENTS,
+    ]
+  return {
+    ...init,
+    generation: () => mesh.registry?.lostOrdinals.length ?? 0,
+    wakeAt: (actor, at) => wakeUps.set(actor, at),
+    places: new StepPlaces({
+      clock,
+      boot: mesh.boot,
+      report: reportUse,
+      salt: () => firstMeshId(init),
+      mostBytes: init.limits.actorBytes / 2,
+    }),
+    sleepers: new Sleepers(clock, (actor) => wakeUps.set(actor, 0)),
+    hasCrashed: (actor) => mesh.registry?.shards.of(actor)?.crashes !== undefined,
+    isDiskFull: () => mesh.quota.isFull,
+    isPaused: (actor) => isPausedFor(mesh.registry, actor),
+    meshId: () => mesh.registry?.meshId ?? '',
+    firstMeshId: () => firstMeshId(init),
+    deadLetter: toDeadLetters('keep'),
+    withdrawLetter: toDeadLetters('withdraw'),
+    sendFailed: (event, follows) => reportSend(logger, events, event, follows),
+    alarmFailed: (event) => {
+      logger.warn({ ...event, err: event.error }, `the method of an alarm failed, and ${whatFollows(event)}`)
+      events.alarmFailed?.(event)
+    },
+  }
+}
+
+const firstMeshId = ({ mesh }: HostingInit): string =>
+  mesh.registry?.restoredFrom ?? mesh.registry?.meshId ?? ''

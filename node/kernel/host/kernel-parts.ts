@@ -1,0 +1,15 @@
+// The parts of a kernel that its modules use. It lasts through all boots of its peer.
+
+import type { LogStore } from '../../../checkpoint/store/port.ts'
+import type { CallServices } from '../call/call-services.ts'
+import type { Client } from '../call/client.ts'
+import type { Inventories } from '../storage/inventory/inventories.ts'
+import type { Hosting, PeerParts } from './hosting.ts'
+
+export interface KernelParts extends PeerParts, CallServices {
+  readonly store: LogStore
+  readonly inventories: Inventories
+  readonly client: Client
+  /** The host and journals of the current boot. */
+  readonly hosting: () => Hosting
+}

@@ -1,0 +1,299 @@
+// A stand-in answers the reads of an actor that does not exist (activation/absent.ts). It is an object of the class with the
+// state from its constructor, served like any other, but never stored.
+//
+// - [stand-in-only-reads] A stand-in runs only reads and watches, and no hook. So it has nothing to store.
+// - [stand-in-expires] A stand-in ends shortly after its last call.
+// - [stand-in-yields-to-actor] Once the actor exists, running reads get `LAST_READS_MS` to end. Then they are retried at
+//   the actor, because they may wait for a change, which a stand-in never sees.
+
+import { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import { CallTable } from '../../../checkpoint/records/call-table.ts'
+import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { isTaken } from '../../../checkpoint/records/records.ts'
+import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import type { Feed } from '../../modules/watches/feed.ts'
+import type { WatchWork } from '../../modules/watches/live-query.ts'
+import type { WatchFrame } from '../../modules/watches/watch-frames.ts'
+import { Debounce } from '../../ports/timing.ts'
+import { LAST_READS_MS } from '../activation/drain.ts'
+import { Jobs } from '../activation/jobs.ts'
+import { LiveActor } from '../activation/live-actor.ts'
+import { quarantinedError, START } from '../activation/poison-checks.ts'
+import { standInsLost } from '../call/call-errors.ts'
+import { NO_ARGUMENTS } from '../call/target.ts'
+import { ExecutorLost, versionOf } from '../execute/executor.ts'
+import { explain } from '../execute/method-errors.ts'
+import { type Answer, type CallFrame, errorAnswer, MOVED, type Reply } from '../messages/frames.ts'
+import { toFrame } from '../messages/remote-error.ts'
+import type { JournalSide } from '../storage/write/journal-writer.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+import { entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
+import { isReserved } from '../type/reserved.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import type { HostParts } from './residents.ts'
+
+/** The interval of the checks for [stand-in-expires] and [stand-in-yields-to-actor]. */
+const LOOK_MS = 100
+/** Each worker thread takes about 10 MB. Further callers retry. */
+const MAX_THREADS = 16
+
+/** A read that has lost so many stand-ins fails. It may crash their hosts, and has no actor to be quarantined in. */
+const MOST_LOST = 2
+
+const CREATED = 'it was created while a stand-in answered for it'
+
+/** There is never a record [stand-in-only-reads]. */
+const NO_JOURNAL: Pick<JournalSide, 'congested' | 'mark'> = {
+  congested: () => false,
+  mark: () => {},
+}
+
+type Wanted = Pick<WatchFrame, 'actor' | 'init'>
+
+export class StandIns {
+  readonly #init: HostParts
+  /** One for each list of the constructor's arguments. */
+  readonly #all = new Map<ActorKey, StandIn[]>()
+  readonly #look: Debounce
+  #threads = 0
+
+  constructor(init: HostParts) {
+    this.#init = init
+    this.#look = new Debounce(init.clock, LOOK_MS, () => this.#lookAtAll())
+  }
+
+  get count(): number {
+    return [...this.#all.values()].flat().length
+  }
+
+  /** The calls of the stand-ins of one actor. */
+  jobs(actor: ActorKey): readonly Jobs[] {
+    return (this.#all.get(actor) ?? []).map(({ jobs }) => jobs)
+  }
+
+  /** The running reads of the app's classes. */
+  reads(): readonly object[] {
+    const ofApp = [...this.#all.values()].flat().filter(({ info }) => !isReserved(info.name))
+    return ofApp.flatMap(({ jobs }) => jobs.running())
+  }
+
+  receive(frame: CallFrame, reply: Reply): void {
+    const { actor: key, method, lost = 0 } = frame
+    if (lost >= MOST_LOST)
+      return reply(errorAnswer(standInsLost({ key }, method, 'its host or thread has ended')))
+    if (this.#init.residents.shardOf(key) === undefined) return reply(MOVED)
+    const standIn = this.#find(frame) ?? this.#make(frame)
+    if (standIn === undefined)
+      return reply({
+        kind: 'retry',
+        why: `it does not exist, and ${MAX_THREADS} threads answer for such actors already`,
+      })
+    standIn.receive(frame, (answer) => reply(withAdvice(answer, standIn.info)))
+  }
+
+  /** Leaves the work undone if no thread is free. It is then tried again. */
+  async forWatches(wanted: Wanted, work: WatchWork): Promise<void> {
+    const standIn = this.#find(wanted) ?? this.#make(wanted)
+    await standIn?.forWatches(work)
+  }
+
+  stop(answer: Answer): void {
+    this.#look.stop()
+    for (const standIn of [...this.#all.values()].flat()) standIn.end(answer)
+    this.#all.clear()
+  }
+
+  #find({ actor, init = NO_ARGUMENTS }: Wanted): StandIn | undefined {
+    return this.#all.get(actor)?.find((each) => !each.isOver && Buffer.compare(each.init, init) === 0)
+  }
+
+  #make({ actor, init = NO_ARGUMENTS }: Wanted): StandIn | undefined {
+    const info = this.#init.types.find(typeOfActor(actor))!
+    const entry = entryIn(this.#init.residents.shardOf(actor)!, actor, NO_INCARNATION)
+    if (info.isolation !== undefined) {
+      if (this.#threads >= MAX_THREADS) return undefined
+      this.#threads++
+    }
+    const standIn = new StandIn(entry, init, info, this.#init)
+    this.#all.set(actor, [...(this.#all.get(actor) ?? []), standIn])
+    this.#look.ask()
+    return standIn
+  }
+
+  #lookAtAll(): void {
+    for (const [key, all] of this.#all) {
+      for (const standIn of all) standIn.look()
+      const [over, left] = [all.filter(({ isOver }) => isOver), all.filter(({ isOver }) => !isOver)]
+      this.#threads -= over.filter(({ info }) => info.isolation !== undefined).length
+      if (left.length > 0) this.#all.set(key, left)
+      else this.#all.delete(key) // [stand-in-expires]
+    }
+    if (this.#all.size > 0) this.#look.ask()
+  }
+}
+
+class StandIn {
+  readonly entry: ActorEntry
+  /** The encoded arguments of its constructor. */
+  readonly init: Uint8Array
+  readonly info: TypeInfo
+  readonly jobs: Jobs
+  readonly #services: HostParts
+  readonly #over = new AbortController()
+  /** Resolves when it serves, or has failed. */
+  readonly #started: Promise<void>
+  /** How many pieces of work its watches have begun. */
+  #watching = 0
+  #live: LiveActor | undefined
+  /** Since when the actor is known to exist. */
+  #createdAt: number | undefined
+
+  constructor(entry: ActorEntry, init: Uint8Array, info: TypeInfo, services: HostParts) {
+    this.init = init
+    this.entry = entry
+    this.info = info
+    this.#services = services
+    this.jobs = new Jobs(services, this)
+    this.#started = Promise.resolve()
+      .then(() => this.#startUnlessQuarantined())
+      .catch((error: unknown) =>
+        this.end(
+          error instanceof ExecutorLost
+            ? lost(error.message)
+            : errorAnswer(explain(info, 'constructor', error)),
+        ),
+      )
+  }
+
+  get hasObject(): boolean {
+    return this.#live !== undefined
+  }
+  get isOver(): boolean {
+    return this.#over.signal.aborted
+  }
+
+  receive(frame: CallFrame, reply: Reply): void {
+    this.jobs.touch()
+    if (this.jobs.attach(frame, reply)) return
+    if (this.#live !== undefined) return this.#live.receive(frame, reply)
+    const job = this.jobs.add(frame, reply)
+    if (job !== undefined) this.jobs.queue(job)
+  }
+
+  /** A watch ends with a stand-in that fails, because the next one would fail, too. */
+  async forWatches(work: WatchWork): Promise<void> {
+    const fail = async (feed: Feed): Promise<boolean> => {
+      const end: Answer | undefined = this.#over.signal.reason
+      if (end?.kind === 'error') feed.fail(end.error, 0)
+      if (end?.kind === 'lost') feed.fail(toFrame(standInsLost(this.entry, feed.method, end.why)), 0)
+      return feed.hasFailed
+    }
+    this.#watching++
+    try {
+      await this.#started
+      await (this.#live?.forWatches((run, whenDurable) =>
+        work(async (feed, reading) => (await run(feed, reading)) || fail(feed), whenDurable),
+      ) ?? work(fail, async () => {}))
+    } finally {
+      this.#watching--
+      this.jobs.touch()
+    }
+  }
+
+  look(): void {
+    const { clock } = this.#services
+    const now = clock.now()
+    const isWatched = this.#watching > 0 || this.#live?.runsWatches
+    if (this.jobs.size === 0 && !isWatched && now - this.jobs.usedAt >= LOOK_MS)
+      return this.end(lost('it has ended')) // [stand-in-expires]
+    this.#createdAt = this.#mayExist ? (this.#createdAt ?? now) : undefined
+    if (now - (this.#createdAt ?? now) < LAST_READS_MS) return
+    this.#createdAt = undefined
+    this.jobs.interrupt(CREATED) // [stand-in-yields-to-actor]
+  }
+
+  end(answer: Answer): void {
+    for (const job of this.jobs.running()) job.cancellation.cancel()
+    this.#over.abort(answer)
+    this.#live?.abandon(answer)
+    this.jobs.answerAll(answer)
+  }
+
+  get #mayExist(): boolean {
+    const { residents } = this.#services
+    const { key, epoch } = this.entry
+    return residents.shardOf(key)?.epoch !== epoch || isTaken(residents.inMemory(key)?.last)
+  }
+
+  /** Its constructor may have ended a host [culprit-ends-one-host]. */
+  async #startUnlessQuarantined(): Promise<void> {
+    const { poisonChecks, turns } = this.#services
+    const start = () => turns.take(() => this.#start())
+    if (poisonChecks.lostWith(this.entry, () => START) === 0) return start()
+    const endPoisonCheck = await poisonChecks.begin(this.entry, START)
+    if (endPoisonCheck === undefined) return this.end(errorAnswer(quarantinedError(this.entry, START)))
+    try {
+      await start()
+    } finally {
+      endPoisonCheck()
+    }
+  }
+
+  async #start(): Promise<void> {
+    const { entry, info, jobs } = this
+    const services = this.#services
+    const { isGone, makeRef } = services
+    const executor = await services.openExecutor({
+      info,
+      context: services.context({ ...entry, epoch: 0, restarts: 0 }, false),
+      init: this.init,
+      signal: this.#over.signal,
+      lost: (_executor, cause) => this.end(lost(cause)),
+      strayed: (error) => services.strayed(entry, error),
+    })
+    const log = new ActorLog({
+      life: { actor: entry.key, incarnation: entry.incarnation, epoch: entry.epoch },
+      state: decodeUser(executor.initial, makeRef) as object,
+      calls: new CallTable(),
+      sequence: 0,
+      isGone,
+      makeRef,
+      mark: NO_JOURNAL.mark,
+    })
+    await executor.begin(versionOf(log), true)
+    if (this.isOver) return executor.end()
+    const failed = (cause: string): void => this.end(lost(cause))
+    this.#live = new LiveActor({
+      entry,
+      info,
+      executor,
+      log,
+      journal: { ...NO_JOURNAL, confirm: () => services.journals.confirm(entry.options.class) },
+      jobs,
+      services,
+      restored: false,
+      delegate: {
+        administer: () => {},
+        deleted: () => {},
+        preparedChanged: () => {},
+        delivered: async () => {},
+      }, // [stand-in-only-reads]
+      renew: () =>
+        executor.renew(versionOf(log)).catch((error: unknown) => {
+          failed('its object could not be made again')
+          throw error
+        }),
+      lost: failed,
+    })
+    this.#live.serve()
+  }
+}
+
+const lost = (why: string): Answer => ({ kind: 'lost', why })
+
+/** A read that needs a field from `onActivate` fails in a way that does not show why. */
+function withAdvice(answer: Answer, { name, hooks }: TypeInfo): Answer {
+  if (!('error' in answer) || answer.error?.name !== 'TypeError' || !hooks.has('onActivate')) return answer
+  const advice = `This ${name} does not exist, so onActivate has not run. If the method needs that, create the actor first, or take the method out of readOnly`
+  return { ...answer, error: { ...answer.error, message: `${answer.error.message}. ${advice}` } }
+}

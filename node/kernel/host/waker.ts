@@ -1,0 +1,227 @@
+// Wakes the actors that are due in segments: for an alarm, or because they had work at a former owner. The inventory of each
+// segment lists them by time, and memory has only a cursor into each list.
+//
+// - [newest-record-sets-due] An entry counts only if that segment has the actor's newest record. Otherwise the newer one
+//   says when it is due.
+// - [wake-progress-is-durable] The registry stores up to where a list's entries are all obsolete, so that the next owner
+//   begins there, and reads nothing before that time. Only an acknowledged record makes an entry obsolete. An accepted data
+//   loss resets that mark.
+
+import { NEVER } from '../../../checkpoint/records/records.ts'
+import { type ActorKey, type LogKey, parseActorKey } from '../../../mesh/ids.ts'
+import type { Revisits } from '../../modules/workflows/revisits.ts'
+import { Backoff, sleep, within } from '../../ports/timing.ts'
+import type { Listing, Uses } from '../storage/compaction/uses.ts'
+import { type Due, dueOf, type Extent } from '../storage/inventory/cold-segment-inventory.ts'
+import { WakeUps } from '../task-queue/alarm-clock.ts'
+import type { HostParts, Resident } from './residents.ts'
+import type { WakeQueue } from './wake-queue.ts'
+
+/** Actors that are started at a time: enough to overlap their round trips, few enough to leave room for calls. */
+const AT_A_TIME = 64
+/** A start that takes longer holds up no others. */
+const PATIENCE_MS = 1000
+const RETRY_FIRST_MS = 100
+const RETRY_MOST_MS = 5000
+
+/** One pass through the list of a segment, for the shards that were here when it began. */
+interface Cursor {
+  readonly extent: Extent
+  /** {@link Listing.arrivals} at that time. */
+  readonly arrivals: number
+  /** The last entry that was processed. */
+  after: Due
+  /** All entries up to this one are obsolete [wake-progress-is-durable]. */
+  settled: Due
+  isWaking: boolean
+}
+
+export class Waker {
+  readonly #init: HostParts
+  readonly #revisits: Revisits
+  readonly #uses: Uses
+  readonly #queue: WakeQueue
+  readonly #cursors = new Map<LogKey, Cursor>()
+  readonly #times: WakeUps<LogKey>
+  /** Segments take turns, page by page. */
+  #turn: Promise<unknown> = Promise.resolve()
+  #isSettling = false
+  #stopped = false
+
+  constructor(init: HostParts, revisits: Revisits, uses: Uses, queue: WakeQueue) {
+    this.#queue = queue
+    this.#uses = uses
+    this.#revisits = revisits
+    this.#init = init
+    this.#times = new WakeUps(
+      init.clock,
+      (journal, isSetBack) => void this.#wake(this.#cursors.get(journal)!, isSetBack),
+      () => init.mesh.quota.isFull,
+    )
+  }
+
+  /** No actor in a segment is due before this time of the wall clock. */
+  get next(): number {
+    return this.#revisits.isBusy || this.#cursors.values().some(({ isWaking }) => isWaking)
+      ? this.#init.clock.wall()
+      : this.#times.next
+  }
+
+  /** The registry has changed. */
+  look(): void {
+    if (this.#stopped) return
+    const listings = this.#uses.listings()
+    for (const journal of this.#cursors.keys())
+      if (!listings.has(journal) && this.#cursors.delete(journal)) this.#times.set(journal, undefined)
+    for (const [journal, listing] of listings)
+      if (this.#cursors.get(journal)?.arrivals !== listing.arrivals && !this.#isInMemory(journal, listing))
+        this.#begin(journal, listing)
+  }
+
+  #begin(journal: LogKey, listing: Listing): void {
+    const segments = [...listing.segments.keys()]
+    const extent = segments.reduce((longest, each) => (each.length > longest.length ? each : longest))
+    const at = segments.reduce((least, { dueFrom = 0 }) => Math.min(least, dueFrom), NEVER)
+    const first: Due = [at, parseActorKey('')]
+    const cursor = { extent, arrivals: listing.arrivals, after: first, settled: first, isWaking: false }
+    this.#cursors.set(journal, cursor)
+    if (at <= this.#init.clock.wall()) void this.#wake(cursor, false)
+    else this.#times.set(journal, at === NEVER ? undefined : at)
+    if (listing.inherited > 0 && segments.some(({ survey }) => survey !== 'plain'))
+      this.#revisits.addSegment(async (...page) =>
+        this.#isCurrent(cursor) ? this.#init.reader.due(extent, ...page) : [],
+      )
+  }
+
+  /** [wake-progress-is-durable]. Worth calling when another journal has become a cold segment or was retired. */
+  async settle(): Promise<void> {
+    if (this.#isSettling) return
+    this.#isSettling = true
+    for (const cursor of this.#cursors.values()) await this.#settle(cursor).catch(() => {}) // it only saves time
+    this.#isSettling = false
+  }
+
+  /** The pause of the mesh is over. The cursors have passed the actors that had to wait, so the next look begins anew. */
+  startOver(): void {
+    for (const journal of this.#cursors.keys()) this.#times.set(journal, undefined)
+    this.#cursors.clear()
+    this.#revisits.resume()
+  }
+
+  resume(): void {
+    this.#times.resume()
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#cursors.clear()
+    this.#times.stop()
+    this.#revisits.stop()
+  }
+
+  /** Then its alarms are among the host's own. */
+  #isInMemory(journal: LogKey, { segments, inherited }: Listing): boolean {
+    return (
+      (inherited === 0 && this.#init.residents.hasNamesOf(journal)) ||
+      segments.keys().every(({ length }) => length === 0)
+    )
+  }
+
+  #isCurrent(cursor: Cursor): boolean {
+    return this.#cursors.get(cursor.extent.journal) === cursor
+  }
+
+  /** `isSetBack`: all are woken, because the clock was set back [alarms-follow-mesh-time]. */
+  async #wake(cursor: Cursor, isSetBack: boolean): Promise<void> {
+    if (cursor.isWaking) return
+    cursor.isWaking = true
+    const pause = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
+    for (const wakesAll of isSetBack ? [true, false] : [false])
+      while (this.#isCurrent(cursor) && !(await this.#pass(cursor, wakesAll).catch(() => false)))
+        await sleep(this.#init.clock, pause.next()) // no replica answers
+    cursor.isWaking = false
+  }
+
+  /** False if a name could not be looked up. The cursor stays before it, but those of other shards do not wait for it. */
+  async #pass(cursor: Cursor, wakesAll: boolean): Promise<boolean> {
+    const { clock, residents } = this.#init
+    const { extent } = cursor
+    const failed = new Set<ActorKey | undefined>()
+    const wake = (line: Due): unknown => {
+      const shard = residents.shardOf(line[1])?.key
+      return failed.has(shard) || this.#wakeOne(extent.journal, line).catch(() => failed.add(shard))
+    }
+    for (let { after } = cursor; this.#isCurrent(cursor); ) {
+      const lines = await this.#linesAfter(cursor, after)
+      const due = lines.filter(([at]) => wakesAll || at <= clock.wall())
+      if (due.length === 0) {
+        if (this.#isCurrent(cursor)) this.#times.set(extent.journal, lines[0]?.[0])
+        break
+      }
+      await this.#inTurn(() => Promise.all(due.map(wake)))
+      after = due.at(-1)!
+      if (!wakesAll && failed.size === 0) cursor.after = after
+    }
+    return failed.size === 0
+  }
+
+  /** Omits entries that are never due, which are listed only for revisits.ts. */
+  async #linesAfter({ extent }: Cursor, after: Due): Promise<readonly Due[]> {
+    return (await this.#init.reader.due(extent, after, AT_A_TIME)).filter(([at]) => at !== NEVER)
+  }
+
+  #inTurn(work: () => Promise<unknown>): Promise<unknown> {
+    const done = this.#turn.then(work)
+    this.#turn = within(this.#init.clock, done, PATIENCE_MS, undefined).catch(() => {})
+    return done
+  }
+
+  #wakeOne(journal: LogKey, line: Due): Promise<void> {
+    if (this.#init.residents.shardOf(line[1]) === undefined) return Promise.resolve()
+    return new Promise((resolve, reject) =>
+      this.#queue.add(line[1], () => this.#start(journal, line).then(resolve, reject)),
+    )
+  }
+
+  async #start(journal: LogKey, [at, key]: Due): Promise<void> {
+    const { residents, clock } = this.#init
+    if (residents.shardOf(key) === undefined) return
+    await residents.with(key, (resident) => {
+      const isNewest =
+        !hasLeft(resident, journal) && (resident.newest === undefined || dueOf(resident.newest) === at) // [newest-record-sets-due]
+      return isNewest && !this.#stopped
+        ? within(clock, residents.wake(resident), PATIENCE_MS, undefined)
+        : undefined
+    })
+  }
+
+  async #settle(cursor: Cursor): Promise<void> {
+    const { mesh, residents } = this.#init
+    const { extent } = cursor
+    if (mesh.registry?.journals.get(extent.journal)?.coldSegment === undefined) return
+    if (cursor.after[1] === '') return // Nothing was due yet.
+    const before = cursor.settled[0]
+    const isOutdated = (key: ActorKey): boolean | Promise<boolean> =>
+      residents.shardOf(key) === undefined ||
+      residents.with(key, (resident) => hasLeft(resident, extent.journal))
+    while (cursor.settled[0] <= cursor.after[0] && this.#isCurrent(cursor)) {
+      const lines = await this.#linesAfter(cursor, cursor.settled)
+      await mesh.background.spend('compaction', lines.length)
+      const stop = (await Promise.all(lines.map(([, key]) => isOutdated(key)))).indexOf(false)
+      const isDone = stop >= 0 || lines.length === 0
+      cursor.settled = isDone ? [lines[stop]?.[0] ?? NEVER, parseActorKey('')] : lines.at(-1)!
+      if (isDone) break
+    }
+    if (cursor.settled[0] === before || !this.#isCurrent(cursor)) return
+    // The entries of a shard that has arrived meanwhile were passed over.
+    if (this.#uses.listings().get(extent.journal)?.arrivals !== cursor.arrivals) return
+    const shards = Array.from(
+      this.#uses.of(extent.journal)!.shards.values(),
+      ({ key: shard, epoch, losses = 0 }) => ({ shard, epoch, losses }),
+    )
+    await mesh.command({ kind: 'surveyed', journal: extent.journal, dueFrom: cursor.settled[0], shards })
+  }
+}
+
+const hasLeft = ({ last, journal: at }: Resident, journal: LogKey): boolean =>
+  last === undefined || (at !== undefined && at !== journal)

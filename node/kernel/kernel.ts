@@ -1,0 +1,588 @@
+// The kernel of one peer: hosts the actors that the registry gives to this peer, and calls actors on any peer. This file makes
+// the kernel's parts, and passes the events of the mesh on to them and to the modules (module.ts).
+
+import type { OnChange } from '../../checkpoint/records/actor-log.ts'
+import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
+import type { LogStore } from '../../checkpoint/store/port.ts'
+import { MemoryTable, type SortedTable } from '../../checkpoint/store/sorted-table.ts'
+import type { Capabilities } from '../../mesh/capabilities.ts'
+import { type ActorKey, type LogKey, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
+import type { ActorClass, ActorClasses, ActorContext, AnyRef, DeactivateReason, RefOf } from '../api/actor.ts'
+import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
+import type { CallOptions } from '../api/call-options.ts'
+import { ActorDiedError, BadInputError, MeshUnavailableError, NotFoundError } from '../api/errors.ts'
+import type { IndexOf } from '../api/indexes.ts'
+import type { ImportedActor, ImportOptions } from '../api/inspection.ts'
+import type { KeyValueStore } from '../api/kv.ts'
+import { checkNames } from '../api/option-names.ts'
+import { outside } from '../api/running-call.ts'
+import type { Services } from '../api/services.ts'
+import type { ActorStatus } from '../api/status.ts'
+import { Fenced, type MeshHandle } from '../driver/mesh-handle.ts'
+import type { RuntimeLimits } from '../limits/runtime-limits.ts'
+import { defaultLimits } from '../limits/runtime-limits.ts'
+import type { Clock } from '../ports/ports.ts'
+import { type RuntimeEvents, type RuntimeLogger, silent } from '../ports/runtime-events.ts'
+import { pollUntil, sleep } from '../ports/timing.ts'
+import type { Saved } from './activation/activation-log.ts'
+import type { Activity } from './activation/activity.ts'
+import { Culprits } from './activation/culprits.ts'
+import { DeadLetters, deadLetterStoreOn } from './admin/dead-letters.ts'
+import { Directory } from './admin/directory.ts'
+import { importActor } from './admin/import.ts'
+import { adminCall } from './admin/lifecycle.ts'
+import { CallNumbers } from './call/call-numbers.ts'
+import type { CallServices } from './call/call-services.ts'
+import { Client } from './call/client.ts'
+import { Cycles } from './call/cycles.ts'
+import { Exchange } from './call/exchange.ts'
+import { UnusedShards } from './call/locate.ts'
+import { checkedOptions, type Invoke, makeRef } from './call/ref.ts'
+import { Repeats } from './call/repeats.ts'
+import { currentScope } from './call/scope.ts'
+import type { Target } from './call/target.ts'
+import { checkType, makeTarget } from './call/target.ts'
+import { Waits } from './call/waits.ts'
+import type { Executor, OpenExecutor } from './execute/executor.ts'
+import { LocalExecutor, type LocalExecutorInit } from './execute/local-executor.ts'
+import { Shapes } from './execute/shapes.ts'
+import type { HostingInit } from './host/hosting.ts'
+import { type Hosting, makeHosting } from './host/hosting.ts'
+import type { KernelParts } from './host/kernel-parts.ts'
+import { MEMBER } from './messages/member-requests.ts'
+import { type Module, NOT_PROVIDED, type Provided } from './module.ts'
+import { headStart } from './storage/inventory/head-start.ts'
+import { Inventories } from './storage/inventory/inventories.ts'
+import { BlockCache } from './storage/read/block-cache.ts'
+import { JournalReader } from './storage/read/journal-reader.ts'
+import { serveRestores } from './storage/read/journal-service.ts'
+import { RecordCache } from './storage/read/record-cache.ts'
+import type { HoldAlarm } from './task-queue/services.ts'
+import { AppTransactions, Receipt } from './transaction/app-transactions.ts'
+import type { CoordinatorInit } from './transaction/coordinator.ts'
+import { Coordinator } from './transaction/coordinator.ts'
+import { ActorTypes } from './type/known-types.ts'
+import { CREATE, DELETE, isBuiltIn, LOCK, RESTART, refuseReserved } from './type/reserved.ts'
+
+/** The hooks of a test mesh, which moves its clock only while the test waits for the mesh. */
+export interface KernelHarness {
+  /** Makes the executor of every object, also of a type with isolation. */
+  readonly executor: (init: LocalExecutorInit) => Executor
+  /** Wraps the operations behind every reference. */
+  readonly invoke: (invoke: Invoke) => Invoke
+  /** The type of a class that only other peers have. */
+  readonly nameOf: (type: ActorClass) => string | undefined
+  readonly holdAlarm: HoldAlarm
+  readonly onChange: OnChange | undefined
+}
+
+export interface KernelInit {
+  readonly mesh: MeshHandle
+  readonly store: LogStore
+  /** For the inventory of sleeping actors. Default: one in memory. */
+  readonly table?: SortedTable
+  /** The share of the heap that is in use, from 0 to 1. Default: it never fills. */
+  readonly heapUsed?: () => number
+  readonly clock: Clock
+  readonly types: ActorClasses
+  readonly services?: Services | undefined
+  readonly logger?: RuntimeLogger
+  readonly events?: RuntimeEvents
+  readonly limits?: Partial<RuntimeLimits>
+  /** Lets other work run between two slices of long work. Default: a timer of the clock. */
+  readonly pause?: () => Promise<void>
+  readonly harness?: KernelHarness
+  /** Makes stored and received references usable. Default: they end with this runtime. */
+  readonly makeRef?: MakeRef
+  /** Answers `status()` of references. Without it, they return undefined. */
+  readonly statusOf?: (actor: ActorKey) => ActorStatus | undefined
+}
+
+type Patience = Pick<CallOptions, 'timeoutMs'>
+
+/** A subclass adds its modules, and then starts the kernel. */
+export class Kernel {
+  readonly parts: KernelParts
+  /** Which actors exist. */
+  readonly directory: Directory
+  readonly transactions: AppTransactions
+  /** Sends and alarms that have failed for good. */
+  readonly deadLetters: DeadLetters
+  readonly culprits: Culprits
+  readonly services: Services | undefined
+  readonly provided: Provided = { ...NOT_PROVIDED }
+  readonly unhooked = {} as { inputs: () => HostingInit['inputs'] } & {
+    -readonly [Name in 'indexing' | 'reportUse']: HostingInit[Name]
+  } & { validateRanges: CoordinatorInit['validateRanges'] }
+  readonly #modules: Module[] = []
+  readonly #mesh: MeshHandle
+  readonly #clock: Clock
+  readonly #types: ActorTypes
+  readonly #cycles: Cycles
+  readonly #client: Client
+  readonly #makeRef: MakeRef
+  readonly #coordinator: Coordinator
+  /** The number of runs that could wait for calls. */
+  #runs = 0
+  readonly #statusOf: NonNullable<KernelInit['statusOf']>
+  readonly #openExecutor: OpenExecutor
+  readonly #harness: KernelHarness | undefined
+  /** Made by `start`, and again whenever this peer is fenced. */
+  #hosting!: Hosting
+  #closed = false
+  #isLeaving = false
+
+  constructor(init: KernelInit) {
+    const { mesh, store, logger = silent, events = {}, heapUsed = () => 0 } = init
+    const clock: Clock = {
+      now: () => init.clock.now(),
+      setTimer: (delayMs, callback) => init.clock.setTimer(delayMs, callback),
+      // The actors of a test mesh share a clock of their own, which is never wrong.
+      wall: () => (init.harness ? init.clock.wall() : mesh.settledWall()),
+    }
+    mesh.stamps.follow(clock.wall)
+    this.#mesh = mesh
+    this.#clock = clock
+    this.#makeRef = init.makeRef ?? ((referent) => this.#refTo(this.targetOf(referent)))
+    this.#statusOf = init.statusOf ?? (() => undefined)
+    const limits = { ...defaultLimits, ...init.limits }
+    const pause = init.pause ?? (() => sleep(clock, 0))
+    this.#harness = init.harness
+    this.culprits = new Culprits(mesh, clock)
+    this.#types = new ActorTypes(init.types, [Receipt, deadLetterStoreOn({ mesh, clock })], init.harness)
+    const cache = new BlockCache(limits.cacheBytes)
+    const inventories = new Inventories({
+      mesh,
+      store,
+      clock,
+      table: init.table ?? new MemoryTable(),
+      pause,
+      keep: (journal, blockNumber, block) => cache.set(journal, blockNumber, block),
+      added: () => this.#hosting.host.inventoried(),
+      failed: (err) =>
+        logger.warn({ err }, 'the inventory of sleeping actors has failed. It is made again from the logs'),
+    })
+    const reader = new JournalReader({
+      mesh,
+      store,
+      clock,
+      inventories,
+      cache,
+      records: new RecordCache(limits.recordBytes),
+    })
+    const acknowledged = (journal: LogKey): number | undefined => this.#hosting.journals.acknowledged(journal)
+    serveRestores(mesh, { store, inventories, acknowledged })
+    const exchange = new Exchange(mesh, {
+      receive: (frame, reply) => this.#hosting.host.receive(frame, reply),
+      cancel: (frame) => this.#hosting.host.cancel(frame),
+      poll: (frame) => this.#hosting.host.poll(frame),
+      probe: (frame) => this.#cycles.walk(frame),
+      refuse: (frame) => this.#hosting.host.refuse(frame),
+    })
+    this.#cycles = new Cycles({
+      boot: () => mesh.boot,
+      holder: (call) => this.#coordinator.holder(call.token) ?? this.#hosting.host.holder(call),
+      refuse: (frame) => this.#hosting.host.refuse(frame),
+      send: (to, frame) => exchange.notify(to, frame),
+    })
+    mesh.answer(MEMBER, (name) => this.#hosting.host.member(name))
+    const services: CallServices = {
+      mesh,
+      clock,
+      exchange,
+      unused: new UnusedShards(mesh, clock),
+      numbers: new CallNumbers(mesh),
+      repeats: new Repeats(clock),
+      makeRef: this.#makeRef,
+      closed: () => this.#closed,
+      checkOpen: () => this.#checkOpen(),
+      sendFailed: (...send) => this.deadLetters.keepSend(...send),
+    }
+    this.#client = new Client(services, limits)
+    this.#coordinator = new Coordinator({
+      ...services,
+      client: this.#client,
+      target: (key) => this.target(typeOfActor(key), nameOfActor(key)),
+      waits: this.#waits,
+      validateRanges: (...ranges) => this.unhooked.validateRanges(...ranges),
+    })
+    const { provided } = this
+    this.transactions = new AppTransactions(this.#coordinator, {
+      actor: this.#actor,
+      call: (...call) => this.call(...call),
+      index: this.index,
+      get kv() {
+        return provided.kv
+      },
+      hasActor: (...actor) => this.has(...actor),
+      createActor: (...actor) => this.create(...actor),
+      deleteActor: (...actor) => this.deleteActor(...actor),
+    })
+    const parts: KernelParts = {
+      ...services,
+      store,
+      inventories,
+      reader,
+      limits,
+      pause,
+      logger,
+      events,
+      heapUsed,
+      shapes: new Shapes({
+        makeRef: this.#makeRef,
+        construct: (...made) => this.#hosting.initialState(...made),
+        lostWithStart: (actor) => this.#hosting.host.lostWithStart(actor),
+        strayed: (actor, err) => logger.warn({ actor, err }, 'nobody caught an error of this actor'),
+      }),
+      types: this.#types,
+      client: this.#client,
+      hosting: () => this.#hosting,
+    }
+    this.parts = parts
+    this.directory = new Directory(parts)
+    this.deadLetters = new DeadLetters(parts)
+    this.services = init.services
+    const local = { limits: { maxBytes: limits.maxBytes, makeRef: this.#makeRef, clock } }
+    this.#openExecutor = async (wanted) => {
+      if (init.harness) return init.harness.executor({ ...wanted, ...local })
+      const { isolation } = wanted.info
+      return isolation
+        ? this.provided.openIsolated(wanted, isolation)
+        : new LocalExecutor({ ...wanted, ...local })
+    }
+  }
+
+  protected add<Added extends Module>(module: Added): Added {
+    this.#modules.push(module)
+    this.#types.add(module.actors ?? [])
+    Object.assign(this.provided, module.provides)
+    return module
+  }
+
+  protected start(): void {
+    this.#hosting = this.#makeHosting()
+    this.#follow()
+  }
+
+  /** Names of the types that can run here, for the peer's description. */
+  get types(): readonly string[] {
+    return this.#types.names
+  }
+  /** The capabilities of those types, for the registry. */
+  get capabilities(): Capabilities {
+    return this.#modules.reduce((sum, module) => module.describe?.(sum) ?? sum, this.#types.capabilities)
+  }
+  /** Number of actors with an object here. */
+  get live(): number {
+    return this.#hosting.host.count
+  }
+  /** Number of passivated actors here. */
+  get passive(): number {
+    return this.#hosting.host.passive
+  }
+  /** About the memory of the awake actors, and its limit, in bytes. */
+  get actorMemory(): { readonly used: number; readonly limit: number } {
+    return this.#hosting.host.actorMemory
+  }
+  /** Number of unanswered calls from here. */
+  get pending(): number {
+    return this.#client.pending
+  }
+  /** Number of sends that are being delivered from here. */
+  get delivering(): number {
+    return this.#client.delivering
+  }
+  /** Number of waiting sends and alarms of the actors here. */
+  get taskQueue(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
+    return this.#hosting.host.taskQueue
+  }
+  /** Whether the app has open calls or sends that would end with this peer. */
+  get hasOwnCalls(): boolean {
+    return this.#client.ofApp().some((call) => !call.isForwarded)
+  }
+  get client(): Client {
+    return this.#client
+  }
+  /** The actors of the current boot. */
+  get host(): Hosting['host'] {
+    return this.#hosting.host
+  }
+
+  ref<Class extends ActorClass>(type: Class, name: string, ...init: unknown[]): RefOf<Class>
+  ref(type: string, name: string, ...init: unknown[]): AnyRef
+  ref(type: string | ActorClass, name: string, ...init: unknown[]): AnyRef {
+    return this.#refTo({ ...this.appTarget(type, name, init), isOfNode: true })
+  }
+
+  call(
+    type: string,
+    name: string,
+    method: string,
+    args: readonly unknown[],
+    options?: CallOptions,
+  ): Promise<unknown> {
+    try {
+      const target: Target = { ...this.appTarget(type, name), isOfNode: true }
+      return this.#client.call(target, method, args, checkedOptions(options))
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  get kv(): KeyValueStore {
+    return this.provided.kv
+  }
+
+  readonly index = ((type: string, name: string) => this.provided.index(type, name)) as IndexOf
+
+  infoOf(type: string): Target['info'] {
+    return this.#types.find(type)
+  }
+
+  /** The name under which actors of the class are stored. */
+  nameOf(type: string | ActorClass): string {
+    return this.#types.find(type)?.name ?? String(type)
+  }
+
+  /** The same, but throws BadInputError for a name that no type can have. */
+  typeName(type: string | ActorClass): string {
+    const name = this.nameOf(type)
+    checkType(name)
+    return name
+  }
+
+  async has(type: string | ActorClass, name: string): Promise<boolean> {
+    const target = this.appTarget(type, name)
+    if (currentScope()?.transaction === undefined) return this.directory.has(target.key)
+    try {
+      return (await this.#client.call(target, LOCK, [], {}, 'system')) as boolean
+    } catch (error) {
+      if (error instanceof NotFoundError || error instanceof ActorDiedError)
+        return error instanceof ActorDiedError
+      throw error
+    }
+  }
+
+  /** Creates an actor, even if its name was stopped. Rejects if it exists. */
+  async create(type: string | ActorClass, name: string, options: CreateOptions = {}): Promise<void> {
+    if ('options' in options)
+      throw new BadInputError(
+        'all actors of a type have the options of its class. For other ones, make a subclass with its own static options',
+      )
+    checkNames(options, { init: true }, 'options')
+    await this.#adminCall(this.appTarget(type, name, options.init ?? []), CREATE, { force: true })
+  }
+
+  /** Gives an actor a new object with its state, also a halted one. */
+  async restart(type: string | ActorClass, name: string, how: RestartOptions & Patience = {}): Promise<void> {
+    await this.#adminCall(this.target(type, name), RESTART, how)
+  }
+
+  /** Resolves when the actor's tombstone is durable. */
+  async delete(type: string | ActorClass, name: string, how: DeleteOptions & Patience = {}): Promise<void> {
+    await this.#adminCall(this.appTarget(type, name), DELETE, how)
+  }
+
+  /** {@link delete} for an app, whose options are checked. */
+  async deleteActor(type: string | ActorClass, name: string, options: DeleteOptions = {}): Promise<void> {
+    checkNames(options, { force: true, keepName: true }, 'options')
+    await this.delete(type, name, options)
+  }
+
+  async import(type: string | ActorClass, actor: ImportedActor, options: ImportOptions): Promise<boolean> {
+    const target = this.appTarget(type, actor?.name)
+    const remove = () => this.#adminCall(target, DELETE, {})
+    return importActor({ ...this.parts, directory: this.directory, remove }, target, actor, options)
+  }
+
+  #adminCall(
+    target: Target,
+    method: Parameters<typeof adminCall>[3],
+    how: DeleteOptions & Patience,
+  ): Promise<void> {
+    return adminCall(this.parts, this.deadLetters, target, method, how)
+  }
+
+  /** Number of shards that the registry gives to this boot, for placement. */
+  load(): number {
+    return this.#mesh.registry?.shards.at(this.#mesh.boot).load ?? 0
+  }
+
+  /** The actors here that have calls, and what these are doing. */
+  activity(): Iterable<readonly [ActorKey, Activity]> {
+    return this.#hosting.host.activity()
+  }
+
+  /** Why an actor of this host does not answer; empty if nothing is wrong. */
+  problemOf(actor: ActorKey): string {
+    return this.#hosting.host.problemOf(actor)
+  }
+
+  /** For an actor that is in memory here. */
+  savedOf(actor: ActorKey): Saved | undefined {
+    return this.#hosting.host.savedOf(actor)
+  }
+
+  /**
+   * The first step of a leave. Waits for the calls and sends of the app, and for the reads and steps that
+   * run here. The app's calls are still made meanwhile, because a request often needs several in a row. After that they
+   * are not, or a busy app would never be finished.
+   */
+  async finishCalls(withinMs: number): Promise<void> {
+    this.#isLeaving = true
+    const deadline = this.#clock.now() + withinMs
+    this.#hosting.host.leaveBy(deadline)
+    for (const module of this.#modules) module.finishCalls?.()
+    const until = (condition: () => boolean, mostMs = withinMs): Promise<boolean> =>
+      this.#until(condition, Math.min(mostMs, deadline - this.#clock.now()))
+    const ofApp = (): readonly object[] => [...this.#client.ofApp(), ...this.transactions.open]
+    const open = (): readonly object[] => [...ofApp(), ...this.#hosting.host.reads()]
+    const first = new Set(open())
+    const isFinishing = (): boolean => this.#modules.some(({ isFinishing }) => isFinishing)
+    await until(() => !isFinishing() && !open().some((work) => first.has(work)))
+    // Attached processes go on through the next holder.
+    const isIdle = () => this.transactions.open.size === 0 && !this.hasOwnCalls
+    await until(isIdle, LAST_CALLS_MS)
+    this.#client.shut()
+    await until(() => ofApp().length === 0)
+    // From the last module to the first, because the archive should get what the others have written.
+    for (const module of this.#modules.toReversed()) await module.beforeHandOver?.()
+  }
+
+  /** The last step of a leave: waits for the running methods of actors that no peer has taken over. */
+  async finishMethods(withinMs: number): Promise<void> {
+    this.#hosting.host.stopTaskQueues()
+    await this.#until(() => !this.#hosting.host.isRunning, withinMs)
+  }
+
+  /**
+   * Ends the actors here gracefully, within a few seconds. The registry keeps them at this host. Must be followed by
+   * `close`.
+   */
+  async finish(reason: DeactivateReason): Promise<void> {
+    for (const module of this.#modules) module.beforeClose?.()
+    if (!this.#closed) await this.#hosting.host.close(reason)
+  }
+
+  /** Drops everything at once, like a crash. Open calls fail. */
+  close(): void {
+    if (this.#closed) return
+    this.#closed = true
+    for (const module of this.#modules) module.beforeClose?.()
+    this.#hosting.host.stop(new MeshUnavailableError('this node was closed', { executed: 'unknown' }))
+    this.#client.look()
+    this.parts.inventories.stop()
+    for (const module of this.#modules) module.stop?.()
+  }
+
+  target(type: string | ActorClass, name: string, init: readonly unknown[] = []): Target {
+    const info = this.#types.find(type)
+    return makeTarget(info?.name ?? String(type), name, info, init)
+  }
+
+  /** The target for a type that an app names. Refuses the mesh's own actors. */
+  appTarget(type: string | ActorClass, name: string, init: readonly unknown[] = []): Target {
+    const target = this.target(type, name, init)
+    if (!isBuiltIn(type)) refuseReserved(target.type) // Only this package has such classes.
+    return target
+  }
+
+  #refTo(target: Target): AnyRef {
+    const invoke = this.invokeOn(target)
+    return makeRef(target, this.#harness?.invoke(invoke) ?? invoke)
+  }
+
+  invokeOn(target: Target): Invoke {
+    return {
+      call: (method, args, options) => this.#client.call(target, method, args, options),
+      send: async (method, args, options) => {
+        this.#checkOpen()
+        await this.#client.send(target, method, args, options)
+      },
+      watch: (method, args, options) => this.provided.watch(target, method, args, options),
+      presence: (value, options, identity) => this.provided.presence(target, value, options, identity),
+      status: () => this.#statusOf(target.key),
+      history: (options) => this.provided.history(target, options),
+    }
+  }
+
+  readonly #actor = ((type: string, name: string, ...init: unknown[]) =>
+    this.#refTo(this.appTarget(type, name, init))) as ActorContext['actor']
+
+  readonly #waits = (actor: ActorKey): Waits =>
+    new Waits(actor, this.#mesh.boot, ++this.#runs, this.#clock, this.#lookForCycle)
+
+  readonly #lookForCycle = (waits: Waits): void => this.#cycles.look(waits)
+
+  targetOf({ type, name, init }: Referent): Target {
+    return { ...makeTarget(type, name, this.#types.find(type), []), init }
+  }
+
+  #checkOpen(): void {
+    if (this.#closed)
+      throw new MeshUnavailableError('this node is closed: create another', { executed: 'no' })
+  }
+
+  #follow(): void {
+    this.#mesh.onRegistry(() => {
+      if (this.#closed) return
+      this.parts.inventories.registryChanged()
+      this.#hosting.host.registryChanged()
+      this.#client.registryChanged()
+      this.deadLetters.registryChanged()
+      for (const module of this.#modules) module.registryChanged?.()
+    })
+    this.#mesh.quota.onChange(() => {
+      if (this.#closed) return
+      this.#hosting.host.quotaChanged()
+      if (!this.#mesh.quota.isFull) this.#client.look()
+    })
+    this.#mesh.onSealed((journal) => {
+      if (this.#closed) return
+      headStart(this.parts, journal).catch(() => {}) // only a prefetch: loading an actor reports the error
+    })
+    this.#mesh.onSuggestedMove(
+      (actor) =>
+        this.#modules.every((module) => module.mayMove?.(actor) ?? true) && this.#hosting.host.mayMove(actor),
+    )
+    this.#mesh.onWay((peer, way) => this.#client.wayChanged(peer, way))
+    this.#mesh.onRolled((from) => {
+      this.#hosting.journals.rolled()
+      this.#hosting.host.rolled(from)
+    })
+    this.#mesh.onFenced((old) => {
+      if (this.#closed) return
+      this.#hosting.host.stop(new Fenced(old))
+      this.#hosting = this.#makeHosting()
+      this.#client.look()
+    })
+  }
+
+  #makeHosting(): Hosting {
+    return makeHosting({
+      ...this.parts,
+      isOnDisk: (journal) => this.parts.inventories.isOnDisk(journal),
+      target: (key, bytes) => ({ ...this.target(typeOfActor(key), nameOfActor(key)), init: bytes }),
+      deliver: (call, over, waits) => this.#client.deliver(call, over, waits),
+      eraseLetters: (actor, signal) => this.deadLetters.eraseSurely(actor, signal),
+      ...this.unhooked,
+      inputs: this.unhooked.inputs(),
+      modules: this.#modules,
+      culprits: this.culprits,
+      holdAlarm: this.#harness?.holdAlarm,
+      onChange: this.#harness?.onChange,
+      isLeaving: () => this.#isLeaving,
+      openExecutor: this.#openExecutor,
+      waits: this.#waits,
+      coordinator: this.#coordinator,
+      reachable: { ...this.provided, actor: this.#actor, services: this.services },
+    })
+  }
+
+  #until(condition: () => boolean, timeoutMs: number): Promise<boolean> {
+    return outside(() => pollUntil(this.#clock, condition, timeoutMs, () => this.#closed))
+  }
+}
+
+/** How long a peer that leaves goes on making calls for an app that always has some open. */
+export const LAST_CALLS_MS = 1000

@@ -1,0 +1,251 @@
+// Errors that are sent between peers. A method's own error arrives as an ActorError that names its class. An error of
+// the mesh keeps its class and code.
+
+import { types } from 'node:util'
+import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import {
+  ActorDiedError,
+  ActorError,
+  ActorUnavailableError,
+  AmbiguousRerunError,
+  ArchiveTakenOverError,
+  BadInputError,
+  CallCancelledError,
+  CallExpiredError,
+  CallTimeoutError,
+  CursorExpiredError,
+  DiskFullError,
+  type Executed,
+  IndexNotReadyError,
+  isErrorStatus,
+  KeyReusedError,
+  MailboxFullError,
+  MeshError,
+  MeshUnavailableError,
+  NotFoundError,
+  OverloadedError,
+  PublicError,
+  QuarantinedError,
+  ReentrantCallError,
+  RoleTooLowError,
+  StateError,
+  StepInterruptedError,
+  StepTimeoutError,
+  TakenError,
+  TaskQueueFullError,
+  TooLargeError,
+  TooManyKeysError,
+  TransactionLimitError,
+  UnknownMethodError,
+  UnknownTypeError,
+  UnserialisableStateError,
+  WorkflowCancelledError,
+} from '../../api/errors.ts'
+import { withSourceLines } from '../../loader/source-lines.ts'
+import { attempt, describe, isError, nameOf, PlainCopies, property, textIn } from './thrown.ts'
+
+export interface ErrorFrame {
+  /** `mesh`: an error of the catalogue, found by its code. */
+  readonly kind: 'user' | 'mesh'
+  readonly name: string
+  readonly message: string
+  readonly code: string | undefined
+  readonly stack: string
+  /** The error's own properties, encoded. */
+  readonly data: Uint8Array
+  readonly executed: Executed | undefined
+  /** The actor that the error is about, if it is not the one that answers. */
+  readonly actor?: string | undefined
+  readonly cause?: ErrorFrame | undefined
+  /** The inner errors of an AggregateError. */
+  readonly errors?: readonly ErrorFrame[] | undefined
+  /** The method threw a value that is no Error. It is in the data, as `thrown`. */
+  readonly isValue?: true | undefined
+  /** Only a PublicError has one. Its name would not do: any library may have a class of that name. */
+  readonly status?: number | undefined
+}
+
+/** Limits of the depth, and of the total number, of causes and inner errors. */
+export const MAX_CAUSES = 16
+const MAX_ERRORS = 100
+
+/** Text for a sentence. */
+export const textOf = (thrown: unknown): string =>
+  isError(thrown) ? `${nameOf(thrown)}: ${textIn(thrown, 'message')}` : describe(thrown)
+
+/** Never throws, whatever was thrown. */
+export const toFrame = (thrown: unknown): ErrorFrame => new Framing().frame(thrown, 0)
+
+/** An error for this peer's log, which contains only texts. */
+export const plainError = ({ name, message, stack, cause }: ErrorFrame): Error =>
+  Object.assign(new Error(message, cause && { cause: plainError(cause) }), { name, stack })
+
+/** Frames one error with all its causes and inner errors, which share one size limit. */
+class Framing {
+  readonly #copies = new PlainCopies()
+  #left = MAX_ERRORS
+
+  frame(thrown: unknown, depth: number): ErrorFrame {
+    this.#left--
+    const read = (): ErrorFrame => (isError(thrown) ? this.#error(thrown, depth) : this.#value(thrown))
+    return attempt(read, undefined) ?? this.#value('something unreadable')
+  }
+
+  #error(thrown: Error, depth: number): ErrorFrame {
+    const isMesh = thrown instanceof MeshError
+    const isPublic = thrown instanceof PublicError
+    const code = property(thrown, 'code')
+    // Callers react to a code of the mesh by what it says about the actor that they called, so a method must not fake one.
+    const isKnown = typeof code === 'string' && ((isMesh && !isPublic) || !isReserved(code))
+    const about = {
+      message: this.#copies.text(textIn(thrown, 'message')),
+      code: isKnown ? code : undefined,
+      ...(isMesh && { actor: thrown.actor }),
+      ...(isPublic && isErrorStatus(thrown.status) && { status: thrown.status }),
+      ...this.#behind(thrown, depth),
+    }
+    if (thrown instanceof ActorError) {
+      const { name, remoteStack, data } = thrown
+      const stack = this.#copies.text(
+        isPublic && remoteStack === '' ? withSourceLines(textIn(thrown, 'stack')) : remoteStack,
+      )
+      const bytes = this.#copies.properties(data, Object.keys(data))
+      return { ...about, kind: 'user', name, stack, data: bytes, executed: undefined }
+    }
+    return {
+      ...about,
+      kind: isMesh ? 'mesh' : 'user',
+      name: nameOf(thrown),
+      stack: this.#copies.text(withSourceLines(textIn(thrown, 'stack'))),
+      data: this.#copies.properties(thrown, ownKeys(thrown)),
+      executed: isMesh ? thrown.executed : undefined,
+    }
+  }
+
+  #value(thrown: unknown): ErrorFrame {
+    // Nobody else will handle this promise, and an unhandled rejection ends the process.
+    const isPromise = types.isPromise(thrown)
+    if (isPromise) attempt(() => void thrown.catch(() => {}), undefined)
+    return {
+      kind: 'user',
+      name: 'Error',
+      message: `a method threw ${isPromise ? 'a promise' : describe(thrown)}, which is not an Error`,
+      code: undefined,
+      stack: '',
+      data: this.#copies.properties({ thrown }, ['thrown']),
+      executed: undefined,
+      isValue: true,
+    }
+  }
+
+  #behind(error: Error, depth: number): Pick<ErrorFrame, 'cause' | 'errors'> {
+    const next = (thrown: unknown): ErrorFrame => this.frame(thrown, depth + 1)
+    if (depth >= MAX_CAUSES || this.#left <= 0) return {}
+    const cause = property(error, 'cause')
+    const all = property(error, 'errors')
+    const errors = attempt(() => (Array.isArray(all) ? (all as unknown[]).slice(0, this.#left) : []), [])
+    return {
+      ...(cause !== undefined && { cause: next(cause) }),
+      ...(errors.length > 0 && { errors: errors.map(next) }),
+    }
+  }
+}
+
+/** These have fields of their own. */
+const HIDDEN: ReadonlySet<string> = new Set(['name', 'message', 'stack', 'cause'])
+const HIDDEN_OF_MESH: ReadonlySet<string> = new Set(['executed', 'actor'])
+/** The hidden properties of a SuppressedError. */
+const SUPPRESSED = ['error', 'suppressed']
+
+const ownKeys = (error: Error): readonly string[] =>
+  attempt(() => {
+    const hidden = SUPPRESSED.filter((key) => Object.hasOwn(error, key))
+    const isMesh = error instanceof MeshError
+    return [...new Set([...Object.keys(error), ...hidden])].filter(
+      (key) => !HIDDEN.has(key) && !(isMesh && HIDDEN_OF_MESH.has(key)),
+    )
+  }, [])
+
+type Rebuild = (frame: ErrorFrame, data: Readonly<Record<string, unknown>>) => MeshError
+const because = (frame: ErrorFrame): { readonly executed?: Executed } =>
+  frame.executed === undefined ? {} : { executed: frame.executed }
+
+/** Leaves objects out: converting one from another peer could throw, or make a text of any length. */
+const simple = (value: unknown): unknown => (typeof value === 'object' ? undefined : value)
+
+/** A Map, because the codes come from other peers. */
+const CATALOGUE: ReadonlyMap<string | undefined, Rebuild> = new Map<string, Rebuild>(
+  Object.entries({
+    ACTOR_DIED: (frame) => new ActorDiedError(frame.message, because(frame)),
+    ACTOR_UNAVAILABLE: (frame, data) =>
+      new ActorUnavailableError(
+        frame.message,
+        String(simple(data['why'])),
+        Number(simple(data['since'])),
+        because(frame),
+      ),
+    CALL_TIMEOUT: (frame) => new CallTimeoutError(frame.message, because(frame)),
+    CALL_CANCELLED: (frame) => new CallCancelledError(frame.message, because(frame)),
+    BAD_INPUT: (frame) => new BadInputError(frame.message, because(frame)),
+    CALL_EXPIRED: (frame) => new CallExpiredError(frame.message, because(frame)),
+    AMBIGUOUS_RERUN: (frame) => new AmbiguousRerunError(frame.message),
+    KEY_REUSED: (frame) => new KeyReusedError(frame.message),
+    NOT_FOUND: (frame, data) => new NotFoundError(frame.message, data['wasDeleted'] === true),
+    INDEX_NOT_READY: (frame) => new IndexNotReadyError(frame.message),
+    CURSOR_EXPIRED: (frame) => new CursorExpiredError(frame.message),
+    TAKEN: (frame, data) => new TakenError(frame.message, String(simple(data['index']))),
+    TOO_MANY_KEYS: (frame) => new TooManyKeysError(frame.message),
+    TRANSACTION_LIMIT: (frame) => new TransactionLimitError(frame.message),
+    MAILBOX_FULL: (frame) => new MailboxFullError(frame.message),
+    OVERLOADED: (frame) => new OverloadedError(frame.message),
+    ARCHIVE_TAKEN_OVER: (frame) => new ArchiveTakenOverError(frame.message),
+    DISK_FULL: (frame) => new DiskFullError(frame.message),
+    ROLE_TOO_LOW: (frame) => new RoleTooLowError(frame.message),
+    QUARANTINED: (frame) => new QuarantinedError(frame.message),
+    TASK_QUEUE_FULL: (frame) => new TaskQueueFullError(frame.message),
+    WORKFLOW_CANCELLED: (frame) => new WorkflowCancelledError(frame.message),
+    STEP_TIMEOUT: (frame) => new StepTimeoutError(frame.message),
+    STEP_INTERRUPTED: (frame) => new StepInterruptedError(frame.message),
+    REENTRANT_CALL: (frame) => new ReentrantCallError(frame.message),
+    UNKNOWN_TYPE: (frame) => new UnknownTypeError(frame.message),
+    UNKNOWN_METHOD: (frame) => new UnknownMethodError(frame.message),
+    UNSERIALISABLE_STATE: (frame, data) =>
+      new UnserialisableStateError(frame.message, String(simple(data['path']))),
+    BAD_STATE_CHANGE: (frame) => new StateError(frame.message),
+    TOO_LARGE: (frame) => new TooLargeError(frame.message),
+    MESH_UNAVAILABLE: (frame) => new MeshUnavailableError(frame.message, because(frame)),
+  }),
+)
+
+/** Apps have seats and names that are taken, too, and no part of the mesh reacts to that code. */
+const isReserved = (code: string): boolean => CATALOGUE.has(code) && code !== 'TAKEN'
+
+/** `makeRef` makes references in the error's data usable. */
+export function fromFrame(frame: ErrorFrame, makeRef: MakeRef): MeshError {
+  const error = alone(frame, makeRef)
+  const { actor, cause, errors } = frame
+  if (actor !== undefined) error.actor = actor
+  const behind = (of: ErrorFrame): unknown =>
+    of.isValue === true ? dataOf(of, makeRef)['thrown'] : fromFrame(of, makeRef)
+  const hide = (key: string, value: unknown): unknown =>
+    Object.defineProperty(error, key, { value, configurable: true, writable: true }) // as in every Error
+  if (cause !== undefined) hide('cause', behind(cause))
+  if (errors !== undefined) hide('errors', errors.map(behind))
+  return error
+}
+
+function alone(frame: ErrorFrame, makeRef: MakeRef): MeshError {
+  const data = dataOf(frame, makeRef)
+  const { code = 'ACTOR_ERROR', message, status, stack } = frame
+  if (isErrorStatus(status))
+    return Object.assign(new PublicError(code, message, { status, data }), { remoteStack: stack })
+  if (frame.kind === 'user') return new ActorError({ ...frame, data })
+  const rebuild = CATALOGUE.get(frame.code)
+  const error = rebuild?.(frame, data) ?? new MeshError(frame.code ?? 'UNKNOWN', frame.message)
+  return Object.assign(error, because(frame)) // a refusal may know less than its class says
+}
+
+/** If the data is unreadable, the error still has its message. */
+const dataOf = ({ data }: ErrorFrame, makeRef: MakeRef): Readonly<Record<string, unknown>> =>
+  attempt(() => Object(decodeUser(data, makeRef)) as Readonly<Record<string, unknown>>, {})

@@ -1,0 +1,213 @@
+// What peers tell each other about transactions. transaction/coordinator.ts has the protocol.
+
+import {
+  amount,
+  bytes,
+  count,
+  flag,
+  list,
+  object,
+  oneOf,
+  optional,
+  text,
+  tuple,
+  variants,
+} from '../../../checkpoint/shapes.ts'
+import type { ActorKey, BootId } from '../../../mesh/ids.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
+import { type ReadRange, readRange } from '../../modules/queries/query-requests.ts'
+
+/** One attempt at a transaction, as its calls carry it. */
+export interface Attempt {
+  /** The boot of its coordinator, and its number there. No other attempt has both. */
+  readonly by: BootId
+  readonly n: number
+  /** When the transaction began, in wall-clock milliseconds, and the number of its first attempt. They give its priority. */
+  readonly since: number
+  readonly first: number
+  /** The actor whose method is the transaction. Missing if it is a function of the app. */
+  readonly root?: ActorKey | undefined
+  /** The name of that method, for diagnostics. */
+  readonly method?: string | undefined
+  readonly isReadOnly?: true | undefined
+  /** The call asks for its first lock, so giving up would end no deadlock. */
+  readonly holdsNothing?: true | undefined
+  /** The actors that it has changed so far, as far as the caller knows. */
+  readonly writers: readonly ActorKey[]
+}
+
+export const nameOfAttempt = ({ by, n }: Pick<Attempt, 'by' | 'n'>): string => `transaction ${n} ${by}`
+
+/** Negative if `a` is the older transaction. */
+export const compareAges = (a: Attempt, b: Attempt): number =>
+  a.since - b.since || a.first - b.first || (a.by < b.by ? -1 : Number(a.by > b.by))
+
+/** An actor that has answered a call of the attempt. */
+export interface Participant {
+  readonly actor: ActorKey
+  /** `absent`: it does not exist, so there is nothing to lock. `provisional`: it is locked, and did not exist before. */
+  readonly found: 'present' | 'provisional' | 'absent'
+  /** Names the lock, or the record that says that it is absent. If it changes, the attempt has seen two states. */
+  readonly token: string
+  /** The number of calls that have changed it. */
+  readonly writes: number
+  /** They have added or removed keys of a unique index. */
+  readonly changesKeys?: true | undefined
+}
+
+/** Where the logs of a type's hosts stood before a read (queries/range-reads.ts). */
+export interface Marks {
+  /** A digest of the peers that the reader has known. */
+  readonly membership: string
+  /** One for each host, in the order of their boots. */
+  readonly positions: readonly number[]
+}
+
+/** A query that the attempt has made. */
+export interface RangeRead {
+  readonly type: string
+  readonly range: ReadRange
+  readonly marks: Marks
+}
+
+/**
+ * Why an attempt cannot commit. `phantom`: a row has moved in a range that it has read. After that and after a `conflict`,
+ * another one follows; after `expired`, one may.
+ */
+export type Setback = 'wounded' | 'conflict' | 'phantom' | 'expired' | 'error'
+
+/** Comes with the answer to a call of a transaction, for that call and all below it. */
+export interface Report {
+  readonly participants: readonly Participant[]
+  readonly ranges?: readonly RangeRead[] | undefined
+  /** How long they took, without waiting for locks and hosts. */
+  readonly workMs: number
+  readonly setback?: Setback | undefined
+  /** The actor for whose lock they have waited in vain. */
+  readonly obstacle?: ActorKey | undefined
+}
+
+type Seen = Pick<Participant, 'token' | 'writes'>
+
+/** The argument of the system call `#step`, which waits in no mailbox. */
+export type Step = { readonly attempt: string } & (
+  | { readonly kind: 'rows'; readonly index: string; readonly definition?: string | undefined }
+  /** `partners`: the other participants that change unique keys. */
+  | ({ readonly kind: 'claim'; readonly partners: readonly ActorKey[] } & Seen)
+  /** `primary`: the actor whose log will have the decision. */
+  | ({ readonly kind: 'prepare'; readonly primary: ActorKey } & Seen)
+  /** Asks whether the attempt's view of the actor has held until now, and unlocks it without a change. */
+  | ({ readonly kind: 'validate' } & Seen)
+  /** Unlocks the actor, unless it is prepared. Any peer may say that, at any time. */
+  | { readonly kind: 'unlock' }
+  /** Only from the primary. `stamp`: that of its decision. */
+  | { readonly kind: 'commit'; readonly stamp: number }
+  | { readonly kind: 'abort' }
+  /** To the primary: has it committed? */
+  | { readonly kind: 'outcome' }
+)
+
+export interface Vote {
+  /** `open`: only for `outcome`, while the primary may still commit. */
+  readonly is: 'yes' | 'no' | 'open'
+  /** For `outcome`, if it has committed: the stamp of the decision. */
+  readonly stamp?: number | undefined
+  /** For `claim`: all unique keys that the actor will have, each after the title of its index. */
+  readonly keys?: readonly string[] | undefined
+  /** For `rows`: the encoded entries of the actor, as an index stores them. */
+  readonly rows?: Uint8Array | undefined
+}
+
+export const YES: Vote = { is: 'yes' }
+export const NO: Vote = { is: 'no' }
+
+const name = text()
+const actor = text<ActorKey>()
+const yes = optional(oneOf(true))
+const seen = { attempt: name, token: name, writes: count }
+
+export const attempt = object<Attempt>({
+  by: text<BootId>(),
+  n: count,
+  since: count,
+  first: count,
+  root: optional(actor),
+  method: optional(name),
+  isReadOnly: yes,
+  holdsNothing: yes,
+  writers: list(actor),
+})
+
+export const report = object<Report>({
+  participants: list(
+    object<Participant>({
+      actor,
+      found: oneOf('present', 'provisional', 'absent'),
+      token: name,
+      writes: count,
+      changesKeys: yes,
+    }),
+  ),
+  ranges: optional(
+    list(
+      object<RangeRead>({
+        type: name,
+        range: readRange,
+        marks: object<Marks>({ membership: name, positions: list(count) }),
+      }),
+    ),
+  ),
+  workMs: amount(),
+  setback: optional(oneOf('wounded', 'conflict', 'phantom', 'expired', 'error')),
+  obstacle: optional(actor),
+})
+
+export const step = variants<Step, 'kind'>('kind', {
+  rows: { attempt: name, index: name, definition: optional(name) },
+  claim: { ...seen, partners: list(actor) },
+  prepare: { ...seen, primary: actor },
+  validate: seen,
+  unlock: { attempt: name },
+  commit: { attempt: name, stamp: count },
+  abort: { attempt: name },
+  outcome: { attempt: name },
+})
+
+export const vote = object<Vote>({
+  is: oneOf('yes', 'no', 'open'),
+  stamp: optional(count),
+  keys: optional(list(name)),
+  rows: optional(bytes),
+})
+
+/** Asks a coordinator whether its attempt still needs its locks. `wound`: an older transaction waits for one of them. */
+export const IS_RUNNING = requestType(
+  'transaction',
+  object<{ readonly attempt: string; readonly wound: boolean }>({ attempt: name, wound: flag }),
+  flag,
+)
+
+export interface MarkRequest extends Pick<Marks, 'membership'> {
+  /** No later boot of the peer may answer in its place. */
+  readonly boot: BootId
+  readonly type: string
+}
+
+/** To each host of a type, before a transaction reads an index: the position in its log of the rows that move. */
+export const MARK = requestType(
+  'mark',
+  object<MarkRequest>({ boot: text<BootId>(), type: name, membership: name }),
+  count,
+)
+
+export interface UnmovedRequest extends Pick<MarkRequest, 'boot' | 'type'> {
+  readonly attempt: Attempt
+  readonly reads: readonly (readonly [range: ReadRange, mark: number])[]
+}
+
+/** To the same hosts, at the commit: true if no other call has moved a row in these ranges since their marks. */
+export const UNMOVED = requestType(
+  'unmoved',
+  object<UnmovedRequest>({ boot: text<BootId>(), type: name, attempt, reads: list(tuple(readRange, count)) }),
+  flag,
+)

@@ -1,0 +1,79 @@
+// How a module joins the kernel. The kernel can call an actor, store its changes, and start it again on another peer. All else
+// is a module in node/modules/, and node/runtime.ts lists them.
+//
+// The key-value store is the smallest example. It brings the class of its shards (`actors`), calls them through the kernel's
+// client, and gives every actor its `this.context.kv` (`provides`). The kernel never names it.
+//
+// A module imports what it needs of the kernel, and the kernel reaches a module only through the hooks in this file and in
+// host/host-module.ts. They are internal, and no API for plug-ins.
+
+import type { Capabilities } from '../../mesh/capabilities.ts'
+import type { ActorKey } from '../../mesh/ids.ts'
+import type { ActorClass } from '../api/actor.ts'
+import type { CallOptions } from '../api/call-options.ts'
+import { StateError } from '../api/errors.ts'
+import type { ActorHistory, HistoryOptions } from '../api/history.ts'
+import type { Presence, PresenceIdentity, Watch } from '../api/watch.ts'
+import type { Target } from './call/target.ts'
+import type { Reachable } from './execute/context.ts'
+import type { Executor, ExecutorInit } from './execute/executor.ts'
+import type { HostedModule } from './host/host.ts'
+import type { TypeInfo } from './type/type-info.ts'
+
+/** A module lasts as long as its peer runs. The kernel calls the hooks of all modules in the order of their list. */
+export interface Module extends HostedModule {
+  /** Built-in actor classes, which every peer can host. */
+  readonly actors?: readonly ActorClass[]
+  /** The members of references and of `this.context` that this module implements. */
+  readonly provides?: Partial<Provided>
+  /** Adds to what this peer tells the registry that it can run. */
+  describe?(capabilities: Capabilities): Capabilities
+  /** The peer's copy of the registry has changed. */
+  registryChanged?(): void
+  /** False keeps the actor's shard here when the head suggests a move. */
+  mayMove?(actor: ActorKey): boolean
+  /** The peer is about to leave. The kernel waits while `isFinishing` is true, and then hands the actors over. */
+  finishCalls?(): void
+  readonly isFinishing?: boolean
+  /** The last moment of a leave at which the peer has its actors and a quorum. Never rejects. */
+  beforeHandOver?(): Promise<void>
+  /** The peer's actors are about to end, so begin no more calls. */
+  beforeClose?(): void
+  /** Ends all work at once, as in a crash. */
+  stop?(): void
+}
+
+/** What the API offers in references and contexts, although the kernel cannot do it. */
+export interface Provided extends Omit<Reachable, 'actor' | 'services'> {
+  watch(
+    target: Target,
+    method: string,
+    args: readonly unknown[] | Uint8Array,
+    options: CallOptions,
+  ): Watch<unknown>
+  presence(target: Target, value: unknown, options: CallOptions, identity?: PresenceIdentity): Presence
+  history(target: Target, options: HistoryOptions | undefined): Promise<ActorHistory>
+  /** Makes the object of a class with the option `isolation`. */
+  openIsolated(init: ExecutorInit, isolation: NonNullable<TypeInfo['isolation']>): Promise<Executor>
+}
+
+const needs = (module: string) => (): never => {
+  throw new StateError(
+    `this runtime was made without node/modules/${module}. Add that to its list of modules`,
+  )
+}
+
+const noKv = needs('kv')
+
+/** For a kernel that lacks a module, as in its own tests. */
+export const NOT_PROVIDED: Provided = {
+  kv: { get: noKv, put: noKv, compareAndSet: noKv, delete: noKv, keys: noKv, watch: noKv },
+  index: needs('queries'),
+  states: needs('queries'),
+  changes: needs('queries'),
+  watch: needs('watches'),
+  presence: needs('watches'),
+  present: needs('watches'),
+  history: needs('past'),
+  openIsolated: needs('workers'),
+}

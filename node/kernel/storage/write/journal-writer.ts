@@ -1,0 +1,362 @@
+// Writes the journals of this boot, with one batcher per journal class, and confirms for reads that they are not sealed.
+//
+// - [watermark-is-final] After a boot has named a watermark, no block up to that stamp becomes acknowledged. Otherwise a cut
+//   would have the effect of a record at another host, and lack the record.
+
+import { Batcher, type BlockLog, type RecordSource } from '../../../../checkpoint/records/batcher.ts'
+import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
+import type { Base, EncodedRecord, RecordPart } from '../../../../checkpoint/records/records.ts'
+import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
+import type { JournalClass } from '../../../../mesh/log-types.ts'
+import { classKey, sameClass } from '../../../../mesh/registry/class.ts'
+import { isBeforeErasure, isDoomed } from '../../../../mesh/registry/erasure.ts'
+import { blockAppended } from '../../../api/channels.ts'
+import { Fenced, type MeshHandle, type OpenJournal } from '../../../driver/mesh-handle.ts'
+import type { Mention, Tail } from '../../../modules/queries/query-requests.ts'
+import { RecentRecords } from '../../../modules/queries/recent-records.ts'
+import type { Clock } from '../../../ports/ports.ts'
+import { Backoff, Signal, sleep, within } from '../../../ports/timing.ts'
+import { erasesHistory } from '../../type/reserved.ts'
+import type { RecordCache } from '../read/record-cache.ts'
+import { DeletionReport } from './deletion-report.ts'
+
+/** If more bytes of one class are on their way to the replicas, actors stop executing calls. */
+const MAX_BACKLOG_BYTES = 64 * 1024 * 1024
+
+/** A block that has waited so long for its replicas waits for a lost majority. It holds back no watermark any more. */
+const STALLED_MS = 5000
+
+/** Closing a rolled journal takes a tick and a command. */
+const CLOSE_LOOK_MS = 50
+
+export interface JournalWriterInit {
+  readonly mesh: MeshHandle
+  readonly clock: Clock
+  readonly records: RecordCache
+  /** An append failed, so this boot's actors cannot continue. */
+  readonly failed: (cause: unknown) => void
+}
+
+/** Every block of the boot up to `stamp` is acknowledged, and within these lengths unless its journal has ended. */
+export interface Watermark {
+  readonly boot: BootId
+  readonly stamp: number
+  readonly lengths: readonly (readonly [journal: LogKey, length: number])[]
+  /** The journals for which `stamp` does not hold, because they have no quorum. */
+  readonly stalled: readonly LogKey[]
+}
+
+type Placed = Pick<Link, 'journal' | 'blocks'>
+
+/** The journal functions that the actors of one class share. */
+export interface JournalSide {
+  /** Too many bytes wait for the replicas. */
+  readonly congested: () => boolean
+  /** Resolves when a quorum has confirmed, after this call, that this boot's journal is not sealed. */
+  readonly confirm: () => Promise<void>
+  /** The source has something to write. */
+  readonly mark: (source: RecordSource) => void
+  /**
+   * Writes the record that `make` returns when a block is formed. Resolves with its place, or with undefined once it is
+   * certain never to count.
+   */
+  readonly writeOnce: (make: () => EncodedRecord | undefined) => Promise<Placed | undefined>
+  /** How a delta names the end of that chain. Undefined if a part of it is lost, or must not be kept. */
+  readonly baseOf: (actor: ActorKey, last: Link) => Base | undefined
+}
+
+/** An open journal, as its batcher appends to it. */
+interface Written extends BlockLog {
+  acknowledged: number
+  bytes: number
+  /** Those of the blocks that are formed and not acknowledged, oldest first. */
+  readonly stamps: number[]
+  /** By type: the acknowledged length up to its last record. */
+  readonly ofType: Map<string, number>
+  /** By type, once a reader of its changes has asked. */
+  readonly recent: Map<string, RecentRecords>
+}
+
+export class JournalWriter {
+  readonly deletions: DeletionReport
+  readonly #init: JournalWriterInit
+  readonly #batchers: Batcher[] = []
+  readonly #sides = new Map<string, JournalSide>()
+  readonly #confirming = new Map<string, Promise<void>>()
+  readonly #rolled = new Set<() => void>()
+  readonly #written = new Map<LogKey, Written>()
+  /** By type, for the readers of its changes. */
+  readonly #recorded = new Map<string, Signal>()
+  #stopped = false
+
+  constructor(init: JournalWriterInit) {
+    this.#init = init
+    this.deletions = new DeletionReport(init)
+  }
+
+  /** How far this boot's open journals are written. */
+  watermark(): Watermark {
+    const { registry, stamps, boot } = this.#init.mesh
+    // Blocks that a closed journal left out are never acknowledged there, because they are written again into the next one.
+    const open = [...this.#written.values()].filter(
+      ({ key }) => registry?.journals.get(key)?.status.kind === 'open',
+    )
+    const waiting = open.flatMap(({ key, stamps: [oldest] }) => (oldest === undefined ? [] : { key, oldest }))
+    const stalled = waiting.flatMap(({ key, oldest }) => (oldest < stamps.read() - STALLED_MS ? key : []))
+    const underWay = waiting.flatMap(({ key, oldest }) => (stalled.includes(key) ? [] : oldest - 1))
+    return {
+      boot,
+      stamp: Math.min(stamps.pass(), ...underWay), // [watermark-is-final]
+      lengths: open.map(({ key, acknowledged }) => [key, acknowledged]),
+      stalled,
+    }
+  }
+
+  /** Begins to open the first journal of a class, which takes a round trip, before there is a record for it. */
+  prepare(wanted: JournalClass): void {
+    if (this.#sides.has(classKey(wanted))) return
+    this.side(wanted)
+    this.current(wanted).catch(() => {}) // this boot is over
+  }
+
+  side(wanted: JournalClass): JournalSide {
+    const key = classKey(wanted)
+    let side = this.#sides.get(key)
+    if (side === undefined) {
+      const batcher = new Batcher({
+        journal: async () => this.#writtenOf(await this.current(wanted)),
+        failed: this.#init.failed,
+        clock: this.#init.clock,
+        stamp: () => this.#init.mesh.stamps.read(),
+      })
+      this.#batchers.push(batcher)
+      side = {
+        congested: () => batcher.backlogBytes > MAX_BACKLOG_BYTES,
+        confirm: () => this.confirm(wanted),
+        mark: (source) => batcher.mark(source),
+        writeOnce: (make) => this.#writeOnce(batcher, make),
+        baseOf: (actor, last) => this.#baseOf(wanted, actor, last),
+      }
+      this.#sides.set(key, side)
+    }
+    return side
+  }
+
+  /** The acknowledged length of a journal that this boot has open; undefined for any other journal. */
+  acknowledged(journal: LogKey): number | undefined {
+    if (this.#stopped) return undefined
+    const { boot, registry } = this.#init.mesh
+    const entry = registry?.journals.get(journal)
+    const isOwn = entry?.boot === boot && entry.status.kind === 'open'
+    return this.#written.get(journal)?.acknowledged ?? (isOwn ? 0 : undefined)
+  }
+
+  /** Like {@link acknowledged}, and how much of that has records of the type. */
+  tail(journal: LogKey, type: string): Tail | undefined {
+    const length = this.acknowledged(journal)
+    return length === undefined
+      ? undefined
+      : { length, ofType: this.#written.get(journal)?.ofType.get(type) ?? 0 }
+  }
+
+  /** The last acknowledged record of each actor of the type, from that block on. Undefined if only the journal can tell. */
+  recent(journal: LogKey, type: string, from: number): readonly Mention[] | undefined {
+    const { recent, ofType } = this.#written.get(journal) ?? {}
+    if (recent?.has(type) === false) recent.set(type, new RecentRecords(type, ofType!.get(type) ?? 0))
+    return recent?.get(type)?.since(from)
+  }
+
+  /** Resolves when the next record of the type is acknowledged, or after `ms`. */
+  nextRecord(type: string, ms: number): Promise<void> {
+    const recorded = this.#recorded.get(type) ?? new Signal(this.#init.clock)
+    this.#recorded.set(type, recorded)
+    return recorded.wait(ms)
+  }
+
+  /** Only a journal that has ended can be compacted. */
+  rollLargerThan(leastBytes: number): void {
+    for (const { key, bytes, rolled } of this.#written.values())
+      if (bytes > leastBytes && !rolled) this.#init.mesh.roll(key)
+  }
+
+  isRolled(journal: LogKey): boolean {
+    return this.#written.get(journal)?.rolled === true
+  }
+
+  /** Undefined if the journal is retired. */
+  readonly ordinalOf = (journal: LogKey): number | undefined =>
+    this.#init.mesh.registry?.journals.get(journal)?.ordinal
+
+  /** Whether an accepted loss has taken some of the link's blocks. */
+  readonly isLost = ({ journal, blocks }: Link): boolean => {
+    const status = this.#init.mesh.registry!.journals.get(journal)?.status
+    return status === undefined || (status.kind !== 'open' && status.length <= blocks.at(-1)!)
+  }
+
+  #baseOf(wanted: JournalClass, actor: ActorKey, last: Link): Base | undefined {
+    const hasToGo = erasesHistory(actor) ? isBeforeErasure : isDoomed
+    const registry = this.#init.mesh.registry!
+    for (const link of linksOf(last)) {
+      if (this.isLost(link)) return undefined
+      // A change is only as durable as its base. And restated deltas would carry overwritten values past an erasure.
+      const journal = registry.journals.get(link.journal)!
+      if (!sameClass(journal.class, wanted) || hasToGo(registry, journal)) return undefined
+    }
+    return [this.ordinalOf(last.journal)!, last.epoch, last.sequence]
+  }
+
+  /** Whether all earlier journals of its class have their final length. Then they are segments of the shards here. */
+  olderAreClosed(present: LogKey): boolean {
+    const { journals } = this.#init.mesh.registry!
+    const own = journals.get(present)
+    return journals
+      .recent()
+      .every(
+        ({ boot, status, ordinal, class: of }) =>
+          boot !== own?.boot || status.kind !== 'open' || ordinal >= own.ordinal || !sameClass(of, own.class),
+      )
+  }
+
+  /** Always returns the same object for a journal, because the batcher compares them. */
+  #writtenOf(journal: OpenJournal): Written {
+    const known = this.#written.get(journal.key)
+    if (known !== undefined) return known
+    const { journals } = this.#init.mesh.registry ?? {}
+    for (const key of this.#written.keys())
+      if (journals?.get(key)?.status.kind !== 'open') this.#written.delete(key)
+    const written: Written = {
+      key: journal.key,
+      get rolled() {
+        return journal.rolled
+      },
+      append: (...block) => this.#append(journal, written, ...block),
+      stamps: [],
+      acknowledged: 0,
+      bytes: 0,
+      ofType: new Map(),
+      recent: new Map(),
+    }
+    this.#written.set(journal.key, written)
+    return written
+  }
+
+  async #append(
+    journal: OpenJournal,
+    written: Written,
+    block: Uint8Array,
+    recordBytes: number,
+    parts: readonly RecordPart[],
+    stamp: number,
+  ): Promise<number> {
+    const { clock, mesh } = this.#init
+    this.deletions.note(parts)
+    written.stamps.push(stamp)
+    const bytes = block.length
+    written.bytes += bytes
+    const since = blockAppended.hasSubscribers ? clock.now() : undefined
+    const blockNumber = await journal.append(block, recordBytes)
+    if (since !== undefined)
+      blockAppended.publish({ peer: mesh.self, bytes, durationMs: clock.now() - since })
+    written.stamps.shift()
+    written.acknowledged = Math.max(written.acknowledged, blockNumber + 1)
+    this.#init.records.written(journal.key, blockNumber, parts)
+    for (const type of new Set(parts.map(({ actor }) => typeOfActor(actor)))) {
+      written.ofType.set(type, written.acknowledged)
+      written.recent.get(type)?.add(blockNumber, parts)
+      this.#recorded.get(type)?.raise()
+    }
+    return blockNumber
+  }
+
+  /** Resolves with the current journal. Retries, and rejects only if this boot may not write any more. */
+  async current(wanted: JournalClass): Promise<OpenJournal> {
+    const backoff = new Backoff(20, 1000)
+    for (;;) {
+      if (this.#stopped) throw new Fenced(this.#init.mesh.boot)
+      try {
+        const journal = await this.#init.mesh.journal(wanted)
+        if (!journal.rolled) return journal
+      } catch (error) {
+        if (error instanceof Fenced) throw error
+      }
+      await sleep(this.#init.clock, backoff.next())
+    }
+  }
+
+  /**
+   * Resolves when a majority of the replicas has said, in a round that started after this call, that this boot's journal
+   * is not sealed. Simultaneous calls share a round.
+   */
+  confirm(wanted: JournalClass): Promise<void> {
+    const key = classKey(wanted)
+    let round = this.#confirming.get(key)
+    if (round === undefined) {
+      round = Promise.resolve().then(() => {
+        this.#confirming.delete(key)
+        return this.#confirmNow(wanted)
+      })
+      this.#confirming.set(key, round)
+    }
+    return round
+  }
+
+  /** A journal was rolled. A round with it would prove nothing, because a recovery does not seal closed journals. */
+  rolled(): void {
+    for (const batcher of this.#batchers) batcher.rolled()
+    for (const wake of [...this.#rolled]) wake()
+  }
+
+  stop(): void {
+    this.#stopped = true
+    for (const batcher of this.#batchers) batcher.stop()
+    for (const recorded of this.#recorded.values()) recorded.raise()
+    for (const wake of [...this.#rolled]) wake()
+  }
+
+  async #confirmNow(wanted: JournalClass): Promise<void> {
+    for (;;) {
+      const journal = await this.current(wanted)
+      if (await this.#unlessRolled(journal, journal.confirm())) return
+    }
+  }
+
+  async #writeOnce(batcher: Batcher, make: () => EncodedRecord | undefined): Promise<Placed | undefined> {
+    const { mesh, clock } = this.#init
+    const { promise, resolve } = Promise.withResolvers<Placed | undefined>()
+    let into: LogKey | undefined
+    batcher.mark({
+      take: (journal) => {
+        const record = into === undefined ? make() : undefined // The batcher asks again after a cut-off.
+        into = journal
+        if (record === undefined) resolve(undefined)
+        return record ? [record] : []
+      },
+      acknowledged: (_sequence, journal, blockNumber, _bytes, length) =>
+        resolve({ journal, blocks: Array.from({ length }, (_, n) => blockNumber + 1 - length + n) }),
+      cutOff: () => {},
+    })
+    for (;;) {
+      const status = into && (mesh.registry!.journals.get(into)?.status.kind ?? 'closed')
+      const placed = await within(clock, promise, CLOSE_LOOK_MS, null)
+      if (this.#stopped) throw new Fenced(mesh.boot)
+      if (placed !== null) return placed
+      if (status === 'closed') return undefined // [close-at-acked-length]
+    }
+  }
+
+  /** Resolves with false if the journal was rolled: then its answer proves nothing, or never comes. */
+  async #unlessRolled(journal: OpenJournal, said: Promise<void>): Promise<boolean> {
+    let wake: () => void = () => {}
+    const rolled = new Promise<void>((resolve) => {
+      wake = resolve
+      this.#rolled.add(resolve)
+    })
+    try {
+      await Promise.race([said, rolled])
+    } finally {
+      this.#rolled.delete(wake)
+    }
+    if (this.#stopped) throw new Fenced(this.#init.mesh.boot)
+    return !journal.rolled
+  }
+}

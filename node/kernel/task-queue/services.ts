@@ -1,0 +1,52 @@
+// Everything that task queues need from outside their actor.
+
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { StepPlaces } from '../../modules/workflows/places.ts'
+import type { Clock } from '../../ports/ports.ts'
+import type { AlarmFailed, SendFailed } from '../../ports/runtime-events.ts'
+import type { Delivered } from '../call/client.ts'
+import type { OutgoingCallInit } from '../call/outgoing-call.ts'
+import type { Target } from '../call/target.ts'
+import type { Waits } from '../call/waits.ts'
+import type { FailedWork } from './failed-work.ts'
+import type { Sleepers } from './sleepers.ts'
+
+/** Lets a test mesh hold back an alarm that is due at this time of the wall clock. Undefined: it may run now. */
+export type HoldAlarm = (at: number) => Promise<void> | undefined
+
+export interface TaskQueueServices {
+  readonly clock: Clock
+  /** Makes references in arguments and errors usable. */
+  readonly makeRef: MakeRef
+  /** Rescues of the registry so far [task-numbers-increase]. */
+  readonly generation: () => number
+  readonly target: (key: ActorKey, init: Uint8Array) => Target
+  /** Makes one attempt to get an answer to a call. Rejects if there was none. `over` ends it early. */
+  readonly deliver: (call: OutgoingCallInit, over: () => boolean, waits?: Waits) => Promise<Delivered>
+  /** Sets when the actor's next alarm is due, in wall-clock milliseconds; undefined: it has none. */
+  readonly wakeAt: (actor: ActorKey, at: number | undefined) => void
+  readonly holdAlarm?: HoldAlarm | undefined
+  /** The change that makes a dead letter of the send, the run of an alarm, or the workflow, under that number. */
+  readonly deadLetter: (n: number, work: FailedWork) => TaskQueueChange
+  /** The change that removes the dead letter of the workflow with that key, or of the call with that name. */
+  readonly withdrawLetter: (n: number, key: string) => TaskQueueChange
+  /** [letters-go-with-actor]. Rejects only if the signal is aborted. */
+  readonly eraseLetters: (actor: ActorKey, signal: AbortSignal) => Promise<void>
+  readonly places: StepPlaces
+  readonly sleepers: Sleepers
+  /** The actor's shard has lost a host, and has not run steadily since. */
+  readonly hasCrashed: (actor: ActorKey) => boolean
+  readonly meshId: () => string
+  /** The ID before any restore. */
+  readonly firstMeshId: () => string
+  /** This peer is leaving, so a step that began now would be interrupted. */
+  readonly isLeaving: () => boolean
+  /** No alarm and no step may begin [promised-work-awaits-room]. */
+  readonly isDiskFull: () => boolean
+  /** The actor's alarms, workflows and runs of jobs wait for a resume [paused-mesh-begins-nothing]. */
+  readonly isPaused: (actor: ActorKey) => boolean
+  readonly sendFailed: (event: SendFailed, follows?: string) => void
+  readonly alarmFailed: (event: AlarmFailed) => void
+}

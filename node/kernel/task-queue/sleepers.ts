@@ -1,0 +1,165 @@
+// What a host remembers of actors that sleep although their work is due (ADR 0085).
+//
+// Ten thousand tickets each have a webhook that waits for one of four slots. Their records say "due now", which is all that
+// the next owner needs to know. This host knows better: it keeps their claims in the limit's queue, and wakes each ticket
+// when its slot has come.
+//
+// Senders whose target does not answer stand in a line for that target. Now and then the first one is woken as a probe, as
+// with a circuit breaker. Each answer of the target wakes two more, so the line drains as fast as the target allows.
+//
+// - [note-only-defers] A note only defers a wake-up that the records ask for. An actor whose note is dropped is woken.
+// - [probes-are-paced] A host makes at most ten probes a second, however many senders and targets wait.
+
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { Place } from '../../modules/workflows/places.ts'
+import type { Clock } from '../../ports/ports.ts'
+
+/** The pause after a probe. It grows by a millisecond for each send that the actor has to load. */
+const PROBE_MS = 100
+/** The pause between two probes of one target. */
+const TARGET_PROBE_MS = 2000
+/** A sender stands in at most this many lines. When it wakes, it tries all its targets. */
+const MOST_LINES = 8
+/** Notes that only save replays. A megabyte or two of them. */
+const MOST_REPLAYED = 10_000
+
+/** That there is one also says that this boot has run all workflows of the actor up to their waits. */
+export interface SleepNote {
+  /** When it has work that waits for neither a slot nor a target, in wall-clock milliseconds. */
+  readonly dueAt: number
+  readonly places: readonly Place[]
+  /** The number of its sends. */
+  readonly sends: number
+  /** The targets that have not answered. */
+  readonly stalled: readonly ActorKey[]
+  /** It has alarms or workflows that only another release can run, and `dueAt` leaves those out [undeclared-work-waits]. */
+  readonly hasHeld?: boolean
+}
+
+const REPLAYED: SleepNote = { dueAt: 0, places: [], sends: 0, stalled: [] }
+
+export class Sleepers {
+  readonly #clock: Clock
+  readonly #wakeNow: (actor: ActorKey) => void
+  readonly #notes = new Map<ActorKey, SleepNote>()
+  /** Actors whose records say all about their waits, the oldest first. */
+  readonly #replayed = new Set<ActorKey>()
+  /** By target, in the order of their next probes. */
+  readonly #lines = new Map<ActorKey, { readonly senders: Set<ActorKey>; readonly probeAt: number }>()
+  #timer: { cancel(): void } | undefined
+  #sends = 0
+
+  constructor(clock: Clock, wakeNow: (actor: ActorKey) => void) {
+    this.#clock = clock
+    this.#wakeNow = wakeNow
+  }
+
+  /** The number of sends of all sleeping actors. */
+  get sends(): number {
+    return this.#sends
+  }
+
+  /** Undefined if only the records say when the actor is due. */
+  dueAt(actor: ActorKey): number | undefined {
+    return this.#notes.get(actor)?.dueAt
+  }
+
+  hasHeld(actor: ActorKey): boolean {
+    return this.#notes.get(actor)?.hasHeld === true
+  }
+
+  add(actor: ActorKey, { dueAt, places, sends, stalled, hasHeld = false }: SleepNote): void {
+    if (places.length + sends === 0 && !hasHeld) {
+      const [oldest] = this.#replayed.add(actor)
+      if (this.#replayed.size > MOST_REPLAYED) this.#replayed.delete(oldest!)
+      return
+    }
+    const note = { dueAt, places, sends, stalled: stalled.slice(0, MOST_LINES), hasHeld }
+    this.#notes.set(actor, note)
+    this.#sends += sends
+    const wake = (): void => this.#wake(actor)
+    for (const place of places) place.park(wake)
+    for (const target of note.stalled) {
+      if (!this.#lines.has(target)) this.#putLast(target, new Set())
+      this.#lines.get(target)!.senders.add(actor)
+      this.#timer ??= this.#clock.setTimer(TARGET_PROBE_MS, () => this.#tick())
+    }
+  }
+
+  /** For the actor's next object, which has to attend or free the places. */
+  take(actor: ActorKey): SleepNote | undefined {
+    const note = this.#notes.get(actor)
+    if (note === undefined) return this.#replayed.delete(actor) ? REPLAYED : undefined
+    this.#notes.delete(actor)
+    this.#sends -= note.sends
+    this.#leaveLines(actor, note)
+    return note
+  }
+
+  /** Its task queue may change without an object, or it cannot start. So it must not hold up a queue. */
+  drop(actor: ActorKey): void {
+    this.#wake(actor) // [note-only-defers]
+    this.#forget(actor)
+  }
+
+  /** For actors that have another owner now. */
+  dropAll(hasLeft: (actor: ActorKey) => boolean): void {
+    for (const actor of [...this.#notes.keys(), ...this.#replayed]) if (hasLeft(actor)) this.#forget(actor)
+  }
+
+  /** The target has answered a send from here. If it had stalled, its outage may have been that of other targets, too. */
+  answered(target: ActorKey, hadStalled: boolean): void {
+    for (let n = 0; n < 2 && this.#lines.size > 0; n++) {
+      const [next] = this.#lines.has(target) ? [target] : hadStalled ? this.#lines.keys() : []
+      if (next !== undefined) this.#probe(next)
+    }
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+    this.dropAll(() => true)
+  }
+
+  /** [probes-are-paced] */
+  #tick(): void {
+    const [first] = this.#lines
+    this.#timer = undefined
+    if (first === undefined) return
+    const leftMs = first[1].probeAt - this.#clock.now()
+    const pauseMs = PROBE_MS + (leftMs > 0 ? leftMs : this.#probe(first[0]))
+    this.#timer = this.#clock.setTimer(pauseMs, () => this.#tick())
+  }
+
+  /** Wakes the first sender in the target's line, and returns the number of its sends. */
+  #probe(target: ActorKey): number {
+    const { senders } = this.#lines.get(target)!
+    const [sender] = senders
+    this.#putLast(target, senders)
+    this.#wake(sender!)
+    return this.#notes.get(sender!)!.sends
+  }
+
+  #putLast(target: ActorKey, senders: Set<ActorKey>): void {
+    this.#lines.delete(target)
+    this.#lines.set(target, { senders, probeAt: this.#clock.now() + TARGET_PROBE_MS })
+  }
+
+  #wake(actor: ActorKey): void {
+    const note = this.#notes.get(actor)
+    if (note === undefined) return
+    this.#notes.set(actor, { ...note, dueAt: 0 }) // It may still be falling asleep, and then sets its time from this.
+    this.#leaveLines(actor, note)
+    this.#wakeNow(actor)
+  }
+
+  #forget(actor: ActorKey): void {
+    for (const place of this.take(actor)?.places ?? []) place.free()
+  }
+
+  #leaveLines(actor: ActorKey, { stalled }: SleepNote): void {
+    for (const target of stalled) {
+      const senders = this.#lines.get(target)?.senders
+      if (senders?.delete(actor) && senders.size === 0) this.#lines.delete(target)
+    }
+  }
+}

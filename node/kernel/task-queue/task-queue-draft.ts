@@ -1,0 +1,361 @@
+// A running call's view of its actor's task queue. Its changes become part of the call's record, or are dropped if the
+// method throws.
+//
+// Code sets the same alarms again and again, most of all in onActivate, which runs whenever an alarm wakes the actor.
+//
+// - [same-interval-keeps-time] A repeating alarm that is set again with the same rhythm keeps its next time.
+// - [activation-delays-no-alarm] onActivate defers no alarm that is due. Nor does its `after` defer an equal alarm, because
+//   an actor can be started at any time.
+// - [alarms-do-not-multiply] Alarms without an ID do not multiply. One that repeats, or that onActivate sets, is not
+//   added if an equal one is there. Otherwise a repeating one of onActivate replaces what an earlier start has set for
+//   the same method.
+
+import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
+import {
+  type AlarmEntry,
+  ending,
+  type SendEntry,
+  sendLine,
+  type TaskQueue,
+  type TaskQueueChange,
+} from '../../../checkpoint/records/task-queue.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { BadInputError, TaskQueueFullError } from '../../api/errors.ts'
+import type { AlarmTime } from '../../api/running-call.ts'
+import type { ScheduledCall } from '../../api/schedule-types.ts'
+import {
+  WorkflowsDraft,
+  type WorkflowsDraftInit,
+  withQueued,
+} from '../../modules/workflows/workflows-draft.ts'
+import { MAX_AHEAD_MS } from '../../ports/timing.ts'
+import { traceForLater } from '../../ports/tracing.ts'
+import { hashOf } from '../call/keys.ts'
+import { Occurrences } from '../call/nested-calls.ts'
+import type { TaskQueueLists } from '../call/scope.ts'
+import type { Target } from '../call/target.ts'
+import { argumentsFor, hasArguments } from '../type/stored-work.ts'
+import { checkMethod, type TypeInfo } from '../type/type-info.ts'
+import { isBegun, seedOfAlarm } from './alarms.ts'
+import { checkId, MAX_ALARMS, MAX_SEND_BYTES, MAX_SENDS, MIN_INTERVAL_MS, storedArguments } from './limits.ts'
+import { isSameRhythm, nextTime } from './rhythm.ts'
+
+/** The IDs that are made for repeating alarms of onActivate begin with it [alarms-do-not-multiply]. */
+const OF_START = '#start'
+
+type Call = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
+/** `isDelay`: its time counts from now. */
+type Wanted = Call & { readonly isDelay: boolean }
+
+export interface TaskQueueDraftInit extends Omit<WorkflowsDraftInit, 'seedFor'> {
+  readonly actor: ActorKey
+  /** A globally unique name for a task number. */
+  readonly nameOf: (n: number) => string
+  /** Makes references in arguments usable. */
+  readonly makeRef: MakeRef
+}
+
+export class TaskQueueDraft {
+  readonly changes: TaskQueueChange[] = []
+  readonly info: TypeInfo
+  /** That of the running work. A hook has none. */
+  #seed: (() => Seed) | undefined
+  #caused: Occurrences | undefined
+  readonly #init: TaskQueueDraftInit
+  /** The alarms that were changed, in their new form. Made on demand, because few calls change any. */
+  #changed: Map<string, AlarmEntry | undefined> | undefined
+  /** Only in onActivate: the IDs that it has set so far. */
+  readonly #setAtStart: Set<string> | undefined
+  #sends = 0
+  #sendBytes = 0
+  #workflows: WorkflowsDraft | undefined
+
+  /** `first`: a change of the task queue that the call makes in any case, if it succeeds. */
+  constructor(init: TaskQueueDraftInit, first?: TaskQueueChange, isStart = false) {
+    this.#setAtStart = isStart ? new Set() : undefined
+    this.#init = init
+    this.info = init.info
+    if (first !== undefined) this.#change(first)
+  }
+
+  get #alarms(): Map<string, AlarmEntry | undefined> {
+    this.#changed ??= new Map()
+    return this.#changed
+  }
+
+  get workflows(): WorkflowsDraft {
+    this.#workflows ??= new WorkflowsDraft(
+      {
+        ...this.#init,
+        seedFor: (what, n) => this.#seedFor(what) ?? this.#init.nameOf(n),
+      },
+      this.changes,
+      this.#setAtStart !== undefined,
+    )
+    return this.#workflows
+  }
+
+  /** Names the running work, from whose seed those of new work follow. */
+  runsFor(seed: (() => Seed) | undefined): void {
+    this.#seed = seed
+  }
+
+  /** The ID for the seed of work that the running work causes [seed-outlasts-restore]. */
+  #seedFor(what: string): string | undefined {
+    this.#caused ??= new Occurrences()
+    return this.#seed && hashOf(`${this.#seed().id} ${this.#caused.next(what)} ${what}`)
+  }
+
+  /**
+   * For a checkpoint: removes the changes so far, and goes on from the task queue that has them. The last change of the running
+   * alarm stays, because the alarm has to be retried if its method throws later.
+   */
+  takeChanges(alarm: string | undefined): {
+    readonly changes: readonly TaskQueueChange[]
+    readonly ofAlarm?: TaskQueueChange | undefined
+  } {
+    const all = this.changes.splice(0)
+    const isOfAlarm = ([kind, id]: TaskQueueChange): boolean =>
+      (kind === 'set' || kind === 'gone') && id === alarm
+    const ofAlarm = all.findLast(isOfAlarm)
+    this.#changed = this.#workflows = this.#caused = undefined
+    this.#sends = this.#sendBytes = 0
+    if (ofAlarm !== undefined) this.#change(ofAlarm)
+    return { changes: all.filter((change) => !isOfAlarm(change)), ofAlarm }
+  }
+
+  /** Throws TaskQueueFullError. */
+  send(
+    { key, init }: Pick<Target, 'key' | 'init'>,
+    method: string,
+    args: Uint8Array,
+    version?: number,
+  ): void {
+    const { nameOf, take, wall } = this.#init
+    const seed = { id: this.#seedFor(`send ${method} ${key}`) ?? nameOf(take()), at: Math.floor(wall()) }
+    this.add({ target: key, incarnation: 0, method, args, init, version, seed, ...traceForLater() })
+  }
+
+  /** Those from before this call. */
+  sends(): Iterable<SendEntry> {
+    return this.#init.taskQueue.sends()
+  }
+
+  /** Adds a send in any form that a task queue can hold. Throws TaskQueueFullError. */
+  add(entry: Omit<SendEntry, 'n'>): void {
+    const { taskQueue, info, take } = this.#init
+    const bytes = this.#sendBytes + entry.args.length + entry.init.length
+    if (taskQueue.sendCount + this.#sends >= MAX_SENDS || taskQueue.sendBytes + bytes > MAX_SEND_BYTES) {
+      throw new TaskQueueFullError(
+        `${info.name} has ${taskQueue.sendCount + this.#sends} undelivered sends of ${taskQueue.sendBytes + this.#sendBytes} bytes, and the limits are ${MAX_SENDS} and ${MAX_SEND_BYTES}. Send less at a time, or call and await the answers`,
+      )
+    }
+    this.#sends++
+    this.#sendBytes = bytes
+    this.#change(['send', ...sendLine({ ...entry, n: take() })])
+  }
+
+  /** Returns the ID. Throws BadInputError, UnknownMethodError, TooLargeError or TaskQueueFullError. */
+  set(id: string | undefined, when: AlarmTime, method: string, values: readonly unknown[]): string {
+    const { taskQueue, info, take, wall } = this.#init
+    checkMethod(info, method, 'alarm')
+    const now = wall()
+    const { at, every } = timeOf(info, when, now)
+    const args = storedArguments('an alarm', info.name, method, values)
+    if (id !== undefined) checkId('an alarm', id)
+    const version = hasArguments(args) ? info.workVersion : undefined
+    const wanted = { at, every, method, args, isDelay: 'afterMs' in when }
+    const known = id ?? this.#idFor(wanted)
+    const isNew = known === undefined || this.#find(known) === undefined
+    if (isNew && this.#count() >= MAX_ALARMS) {
+      throw new TaskQueueFullError(
+        `${info.name} has ${MAX_ALARMS} alarms, which is its limit (${taskQueue.alarmCount} before this call). Give alarms that replace each other the same id, or keep a list in the state and use one alarm`,
+      )
+    }
+    const drawn = known === undefined ? take() : 0
+    const own = known ?? `${this.#setAtStart && every !== 0 ? OF_START : '#'}${drawn}`
+    const kept = this.#keepsItsTime(own, wanted, now)
+    this.#setAtStart?.add(own)
+    // A due alarm fires under another ID, so that the ID is free for its next time [activation-delays-no-alarm].
+    const givesWay = kept !== undefined && id !== undefined && every === 0 && at > now && isReady(kept, now)
+    if (givesWay) {
+      const n = take()
+      this.#change([
+        'set',
+        `#${n}`,
+        kept.at,
+        0,
+        kept.method,
+        kept.args,
+        n,
+        { seedId: seedOfAlarm(this.#init.actor, kept).id, version: kept.version },
+      ])
+    }
+    // An alarm that stays as it is also keeps its number and its failures.
+    else if (kept !== undefined && !isNew && isSame(this.#readable(kept), wanted)) return own
+    const time = kept === undefined || givesWay ? at : (kept.plannedAt ?? kept.at)
+    const seedId =
+      every === 0 && (kept && !givesWay ? kept.seedId : this.#seedFor(`alarm ${method} ${id ?? ''}`))
+    const extras = {
+      ...traceForLater(),
+      ...(seedId && { seedId }),
+      ...(version !== undefined && { version }),
+    }
+    this.#change(['set', own, time, every, method, args, drawn, ...ending(extras)])
+    return own
+  }
+
+  /** The ID of the alarm that one without an ID stands for [alarms-do-not-multiply]. */
+  #idFor(wanted: Wanted): string | undefined {
+    const atStart = this.#setAtStart
+    const repeats = wanted.every !== 0
+    if (!repeats && atStart === undefined) return undefined
+    // onActivate may have cancelled them a moment ago.
+    const all = [...(atStart === undefined ? this.#all() : this.#init.taskQueue.alarms())]
+    const free = all.filter(
+      ({ id, method }) => id.startsWith('#') && method === wanted.method && !atStart?.has(id),
+    )
+    // An alarm that cannot be read may be the equal one, and would run beside the new one after the next release.
+    const read = (alarm: AlarmEntry) =>
+      atStart && alarm.id.startsWith(OF_START) ? this.#readable(alarm) : current(this.#init, alarm)
+    const equal = free.find((alarm) => serves(read(alarm), wanted))
+    if (equal !== undefined || atStart === undefined || !repeats) return equal?.id
+    return free.find(({ id }) => id.startsWith(OF_START))?.id
+  }
+
+  /** The alarm with that ID, if its time stays when it is set again. */
+  #keepsItsTime(id: string, wanted: Wanted, now: number): AlarmEntry | undefined {
+    const { every } = wanted
+    const isStart = this.#setAtStart !== undefined
+    const before = this.#find(id) ?? (isStart ? this.#init.taskQueue.alarm(id) : undefined)
+    if (before === undefined) return undefined
+    const isDue = before.at <= now || isBegun(before) || before.failures > 0
+    if (isStart && (isDue || serves(this.#readable(before), wanted))) return before // [activation-delays-no-alarm]
+    return every !== 0 && isSameRhythm(before.every, every) ? before : undefined // [same-interval-keeps-time]
+  }
+
+  /** Undefined if the class cannot convert its arguments. Such an alarm equals no other, so it can be replaced. */
+  #readable(alarm: AlarmEntry): Call | undefined {
+    try {
+      return current(this.#init, alarm)
+    } catch {
+      return undefined
+    }
+  }
+
+  /** Whether there was one. */
+  cancel(id: string): boolean {
+    if (this.#find(id) === undefined) return false
+    this.#change(['gone', id])
+    return true
+  }
+
+  deleteSelf(): void {
+    this.#change(['deleted'])
+  }
+
+  /** By time. Throws UnfitWork. */
+  list(): readonly ScheduledCall[] {
+    return listed(this.#all(), this.#init)
+  }
+
+  #all(): AlarmEntry[] {
+    const untouched = [...this.#init.taskQueue.alarms()].filter(({ id }) => !this.#alarms.has(id))
+    return [...untouched, ...this.#alarms.values()].flatMap((alarm) => alarm ?? [])
+  }
+
+  #find(id: string): AlarmEntry | undefined {
+    return this.#alarms.has(id) ? this.#alarms.get(id) : this.#init.taskQueue.alarm(id)
+  }
+
+  #count(): number {
+    let count = this.#init.taskQueue.alarmCount
+    for (const [id, alarm] of this.#alarms) {
+      if (this.#init.taskQueue.alarm(id) !== undefined) count--
+      if (alarm !== undefined) count++
+    }
+    return count
+  }
+
+  #change(change: TaskQueueChange): void {
+    this.changes.push(change)
+    if (change[0] === 'gone') this.#alarms.set(change[1], undefined)
+    if (change[0] !== 'set') return
+    const [, id, at, every, method, args, , extras] = change
+    this.#alarms.delete(id)
+    this.#alarms.set(id, { id, at, every, method, args, n: 0, failures: 0, ...extras })
+  }
+}
+
+type Reader = Pick<TaskQueueDraftInit, 'info' | 'makeRef'>
+
+/** With the arguments that its method would get. Throws UnfitWork. */
+const current = ({ info, makeRef }: Reader, alarm: AlarmEntry): AlarmEntry => ({
+  ...alarm,
+  args: argumentsFor(info, alarm, makeRef),
+})
+
+const listed = (alarms: readonly AlarmEntry[], reader: Reader): readonly ScheduledCall[] =>
+  alarms
+    .map((alarm) => current(reader, alarm))
+    .toSorted((a, b) => a.at - b.at)
+    .map(({ id, at, every, method, args, failures }) => ({
+      id,
+      at: new Date(at),
+      everyMs: typeof every === 'number' && every > 0 ? every : undefined,
+      ...(typeof every !== 'number' && { cron: every[0], timeZone: every[1] }),
+      method,
+      args: decodeUser(args, reader.makeRef) as readonly unknown[],
+      failures,
+    }))
+
+/** The workflows and alarms as of now, for a read that may list them after they have changed. */
+export const listsOf = (
+  { workflows: { heads }, alarmList }: TaskQueue,
+  info: TypeInfo,
+  makeRef: MakeRef,
+): TaskQueueLists => ({
+  workflows: () => heads.flatMap(withQueued),
+  alarms: () => listed(alarmList, { info, makeRef }),
+})
+
+/** It is due, and no attempt has begun. */
+const isReady = (alarm: AlarmEntry, now: number): boolean =>
+  alarm.at <= now && !isBegun(alarm) && alarm.failures === 0
+
+/** The alarm does what is wanted, and does it in time. */
+const serves = (alarm: Call | undefined, wanted: Wanted): boolean =>
+  isSame(alarm, wanted) &&
+  (wanted.every !== 0 || (wanted.isDelay ? alarm.at <= wanted.at : alarm.at === wanted.at))
+
+const isSame = (a: Call | undefined, b: Call): a is Call =>
+  a?.method === b.method && isSameRhythm(a.every, b.every) && Buffer.compare(a.args, b.args) === 0
+
+/** The first time of an alarm, and its rhythm. Throws BadInputError. */
+function timeOf(info: TypeInfo, when: AlarmTime, now: number): Pick<AlarmEntry, 'at' | 'every'> {
+  if ('cron' in when) {
+    const every = [when.cron, when.timeZone] as const
+    const at = nextTime(every, now, now)
+    if (at !== undefined) return { at, every }
+    throw new BadInputError(
+      `the schedule ${JSON.stringify(when.cron)} of ${info.name} would never run: check its days and months`,
+    )
+  }
+  const at = 'at' in when ? when.at : now + when.afterMs
+  const every = 'afterMs' in when && when.repeats ? when.afterMs : undefined
+  checkTime(info, at - now, every)
+  return { at, every: every ?? 0 }
+}
+
+function checkTime({ name }: TypeInfo, aheadMs: number, every: number | undefined): void {
+  if (!(aheadMs <= MAX_AHEAD_MS))
+    throw new BadInputError(
+      `an alarm of ${name} can't be set ${Number.isNaN(aheadMs) ? 'at an invalid time' : `${aheadMs} ms ahead`}: times are in milliseconds, at most ten years ahead`,
+    )
+  if (every !== undefined && every < MIN_INTERVAL_MS)
+    throw new BadInputError(
+      `an interval of ${every} ms is too short for ${name}: the least is ${MIN_INTERVAL_MS} ms. For more frequent work, use a loop in your app`,
+    )
+}

@@ -1,0 +1,478 @@
+// Carries out the task queue of one live actor, and records the results.
+
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import { isEnding } from '../../../checkpoint/records/records.ts'
+import {
+  type AlarmEntry,
+  openNumberOf,
+  type Progress,
+  type SendEntry,
+  sendLine,
+  type TaskQueue,
+  type TaskQueueChange,
+} from '../../../checkpoint/records/task-queue.ts'
+import { numbersIn } from '../../../checkpoint/records/workflows.ts'
+import { type ActorKey, actorCaller, type CallerId, isBoot } from '../../../mesh/ids.ts'
+import { NO_LIMIT_MS } from '../../ports/timing.ts'
+import { hashOf } from '../call/keys.ts'
+import type { Answer, CallFrame } from '../messages/frames.ts'
+import type { JournalSide } from '../storage/write/journal-writer.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
+import { isReserved } from '../type/reserved.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import { Alarms, afterRun, seedOfAlarm } from './alarms.ts'
+import { JOBS } from './failed-work.ts'
+import { OpenNumbers } from './open-numbers.ts'
+import { Outbox } from './outbox.ts'
+import type { TaskQueueServices } from './services.ts'
+import type { SleepNote } from './sleepers.ts'
+import { TaskQueueDraft, type TaskQueueDraftInit } from './task-queue-draft.ts'
+
+/** Runs the alarm's method when it has its turn; see {@link Alarms}. */
+export type AlarmRun = (frame: CallFrame, alarm: AlarmEntry) => Promise<Answer>
+
+const OF_ALARMS: ReadonlySet<TaskQueueChange[0]> = new Set(['set', 'begun', 'failed', 'gone'])
+
+/** The parts of the actor that its task queue needs. */
+export interface TaskQueueDelegate {
+  readonly entry: ActorEntry
+  readonly info: TypeInfo
+  readonly log: ActorLog
+  readonly jobs: { readonly owner: { used?(): void } }
+  readonly journal: Pick<JournalSide, 'confirm'>
+  readonly services: {
+    readonly taskQueue: TaskQueueServices
+    readonly isGone: (caller: CallerId) => boolean
+    readonly watches: { of(actor: ActorEntry['key']): { changed(): void } | undefined }
+  }
+}
+
+/** Runs the workflows in the task queue (../../modules/workflows/runs.ts). */
+export interface WorkflowRunner {
+  readonly isBusy: boolean
+  /** [undeclared-work-waits] */
+  readonly hasHeld: boolean
+  /** The end of the first wait, in wall-clock milliseconds. Infinity if none has an end. */
+  readonly dueAt: number
+  /** Workflows were started, changed or removed. */
+  follow(): void
+  inherit(note: SleepNote): void
+  bequeath(): Pick<SleepNote, 'dueAt' | 'places'>
+  ring(): void
+  stop(): void
+}
+
+export const changesWorkflows = (changes: readonly TaskQueueChange[]): boolean =>
+  changes.some(([kind]) => kind === 'workflow' || kind === 'finished')
+
+export const changesAlarms = (changes: readonly TaskQueueChange[]): boolean =>
+  changes.some(([kind]) => OF_ALARMS.has(kind))
+
+/** The addresses of a call that an actor's task queue makes to the actor itself. */
+export function ownCall({ key: actor, incarnation, epoch }: ActorEntry, n: number, path: string) {
+  const id = { caller: actorCaller(actor, incarnation), n, path }
+  return { kind: 'call', token: '', id, chain: [], actor, incarnation, epoch } as const
+}
+
+/** An actor keeps the last checkpoints of so many failed sends and alarms. */
+const MAX_FAILED_CHECKPOINTS = 100
+
+/** Such a call may come again under another ID, as a dead letter. */
+const isOfSend = ({ call, dropsResult }: Progress): boolean =>
+  dropsResult || (call.path === '' && !isBoot(call.caller))
+
+export class TaskQueueRunner {
+  readonly #init: TaskQueueDelegate
+  readonly #run: AlarmRun
+  readonly #makeWorkflows: () => WorkflowRunner
+  readonly #deleteActor: () => void
+  // Made on demand, because most actors have no task queue.
+  #numbers: OpenNumbers | undefined
+  #outbox: Outbox | undefined
+  #alarms: Alarms | undefined
+  #workflows: WorkflowRunner | undefined
+  /** Defined if work waits for the resume of the mesh: all workflows, and these sends. */
+  #paused: SendEntry[] | undefined
+  /** The targets that had not answered when the actor fell asleep. */
+  #stalled: readonly ActorKey[] | undefined
+  #hasStarted = false
+  #stopped = false
+  /** The highest task number from before this object started. */
+  readonly #before: number
+
+  constructor(
+    init: TaskQueueDelegate,
+    run: AlarmRun,
+    makeWorkflows: () => WorkflowRunner,
+    deleteActor: () => void,
+  ) {
+    this.#deleteActor = deleteActor
+    this.#makeWorkflows = makeWorkflows
+    this.#init = init
+    this.#run = run
+    this.#before = init.log.taskQueue.last
+  }
+
+  /**
+   * Continues with the entries from before, all of which are acknowledged. Entries that onActivate has added follow
+   * once their record is acknowledged, too [send-after-commit].
+   */
+  start(): void {
+    if (this.#hasStarted || this.#init.log.absence !== undefined) return
+    this.#hasStarted = true
+    const { taskQueue } = this.#init.log
+    const note = this.#stopped ? undefined : this.#services.sleepers.take(this.#init.entry.key)
+    this.#stalled = note?.stalled
+    if (note && note.places.length + taskQueue.workflows.heads.length > 0) {
+      this.#workflows = this.#makeWorkflows()
+      this.#workflows.inherit(note)
+    }
+    for (const entry of taskQueue.sends()) if (entry.n <= this.#before) this.#send(entry)
+    this.#resume()
+    if (note) this.ring()
+  }
+
+  /** Call it before the record that creates the actor. Unblocks the tasks of `onActivate` ([first-success-creates]). */
+  created(): void {
+    const { log } = this.#init
+    const held = Array.from(log.taskQueue.sends(), (send): TaskQueueChange => ['send', ...sendLine(send)])
+    this.#hasStarted = true
+    log.whenDurable(log.sequence + 1).then(
+      () => {
+        this.#acknowledged(held, [])
+        this.#resume()
+      },
+      () => {}, // the actor has ended here
+    )
+  }
+
+  #resume(): void {
+    const { taskQueue } = this.#init.log
+    if (taskQueue.alarmCount > 0) this.ring()
+    if (taskQueue.workflows.heads.length > 0) this.#followWorkflows()
+  }
+
+  /** All its work only waits, and can wake the actor. Waiting sends count only if `isUrgent`, because sleep delays them. */
+  isQuiet(isUrgent: boolean): boolean {
+    if (this.#isHeld) return true
+    if (this.#alarms?.isRinging || this.#workflows?.isBusy) return false
+    const isSent = this.#init.log.taskQueue.sendCount === 0 && (this.#outbox?.isQuiet ?? true)
+    return isSent || (isUrgent && this.#waitingSends !== undefined)
+  }
+
+  /** The number of queues in its outbox. */
+  get lines(): number {
+    return this.#outbox?.lines ?? 0
+  }
+
+  /** Undefined unless all sends only wait. */
+  get #waitingSends(): Outbox['waiting'] {
+    const { log, info } = this.#init
+    if (log.durable < log.sequence) return undefined // [send-open-until-removed]: the next object sends at once
+    if (this.#isPaused || isReserved(info.name)) return undefined // [pause-splits-no-work]
+    const waiting = this.#outbox?.waiting
+    return waiting?.sends === log.taskQueue.sendCount ? waiting : undefined
+  }
+
+  /** Stops for a passivation, and leaves a note of what the actor waits for. */
+  sleep(): void {
+    const { log, entry } = this.#init
+    const isAtWork = this.#hasStarted && !this.#stopped && !this.hasPausedWork
+    const hasHeld = this.#alarms?.hasHeld === true || this.#workflows?.hasHeld === true
+    if (isAtWork && (hasHeld || !log.taskQueue.hasOnlyAlarms) && this.isQuiet(true)) {
+      const { dueAt: sendsAt = Infinity, sends = 0, stalled = [] } = this.#waitingSends ?? {}
+      const { dueAt: stepsAt = Infinity, places = [] } = this.#workflows?.bequeath() ?? {}
+      const alarmAt = hasHeld ? this.#alarms?.dueAt : log.taskQueue.first()?.at
+      const dueAt = Math.min(sendsAt, stepsAt, alarmAt ?? Infinity)
+      this.#services.sleepers.add(entry.key, { dueAt, places, sends, stalled, hasHeld })
+    }
+    this.stop()
+  }
+
+  /** Work has waited for the resume of the mesh, and has not begun yet [pause-forgets-nothing]. */
+  get hasPausedWork(): boolean {
+    return this.#paused !== undefined
+  }
+
+  get #isPaused(): boolean {
+    return this.#services.isPaused(this.#init.entry.key)
+  }
+
+  /** The host wakes the actor when the mesh is resumed. */
+  #waitForResume(...sends: readonly SendEntry[]): void {
+    this.#paused = [...(this.#paused ?? []), ...sends]
+    this.arm()
+  }
+
+  #endPause(): void {
+    const sends = this.#paused
+    if (sends === undefined || this.#isPaused) return
+    this.#paused = undefined
+    for (const entry of sends) this.#send(entry)
+    if (this.#init.log.taskQueue.workflows.heads.length > 0) this.#followWorkflows()
+  }
+
+  /** The run of a job is a send, too. But it completes no change [pause-splits-no-work], and no other send waits for it. */
+  #send(entry: SendEntry): void {
+    const isByCalendar = this.#init.entry.key === JOBS && entry.origin?.job && !entry.origin.isRequested
+    if (isByCalendar && this.#isPaused) this.#waitForResume(entry)
+    else this.#neededOutbox.add(entry)
+  }
+
+  get #isHeld(): boolean {
+    return this.#init.log.absence === 'provisional'
+  }
+
+  /** For one call. The draft of an alarm's run begins with the change of the alarm itself. `seen`: by a transaction. */
+  draft(alarm: AlarmEntry | undefined, seen?: TaskQueue, progress?: Progress): TaskQueueDraft {
+    const init = seen ? { ...this.#forDraft, taskQueue: seen } : this.#forDraft
+    return new TaskQueueDraft(
+      init,
+      alarm && (progress?.ofAlarm ?? afterRun(alarm, this.#services.clock.wall())),
+    )
+  }
+
+  /** For onActivate. */
+  draftOfStart(): TaskQueueDraft {
+    return new TaskQueueDraft(this.#forDraft, undefined, true)
+  }
+
+  /** Not kept: making it is cheap, and a host has many idle actors. */
+  get #forDraft(): TaskQueueDraftInit {
+    const { clock, makeRef, withdrawLetter, meshId } = this.#services
+    const { key, incarnation } = this.#init.entry
+    return {
+      taskQueue: this.#init.log.taskQueue,
+      info: this.#init.info,
+      makeRef,
+      take: () => this.#neededNumbers.take(),
+      wall: () => clock.wall(),
+      withdrawLetter,
+      actor: key,
+      nameOf: (n) => hashOf(`${meshId()} ${incarnation} ${n} ${key}`),
+    }
+  }
+
+  /** Changes of the task queue that the next record must contain in addition to the call's own. */
+  settled(): readonly TaskQueueChange[] {
+    const answered = this.#outbox?.settled() ?? []
+    return this.#init.log.taskQueue.callCount === 0 ? answered : [...answered, ...this.#expiredCalls()]
+  }
+
+  /**
+   * Ends interrupted calls whose keys have expired without a repeat. They would hold down the low-water marks.
+   *
+   * A send or an alarm with a checkpoint gives up only its number. Its dead letter may be retried at any time, and without the
+   * seed of that checkpoint it would draw the IDs of its first rounds again.
+   */
+  *#expiredCalls(): Iterable<TaskQueueChange> {
+    const wall = this.#services.clock.wall()
+    const failedSends: string[] = []
+    for (const { id, key, until, ofStep, isInterrupted, progress } of this.#init.log.taskQueue.calls()) {
+      if (!isInterrupted && (ofStep || progress)) continue // A step's call, and a long one, outlast any outage.
+      if (progress && !key && isOfSend(progress)) {
+        failedSends.push(id)
+        if (until <= wall && progress.n > 0) yield ['checkpoint', id, until, { ...progress, n: 0 }]
+      } else if (until <= wall || (progress && !key && this.#isAbandoned(progress))) yield ['ended', id]
+    }
+    for (const id of failedSends.slice(0, -MAX_FAILED_CHECKPOINTS)) yield ['ended', id]
+  }
+
+  /** Whether the caller will never repeat the call. */
+  #isAbandoned({ call }: Progress): boolean {
+    const { log, services } = this.#init
+    return services.isGone(call.caller) || log.calls.lookup(call).kind === 'expired'
+  }
+
+  /**
+   * The number for a step or the run of a call with a key, and the low-water mark of the calls that it makes
+   * [enqueue-before-calling-out].
+   */
+  numberOf(entry: { readonly n: number } | undefined): { readonly n: number; readonly lowWaterMark: number } {
+    const open = this.#neededNumbers
+    const n = entry?.n || open.take()
+    return { n, lowWaterMark: Math.min(n, open.lowest()) }
+  }
+
+  /** For the calls after a checkpoint. An alarm, or a send of the actor to itself, must not hold it down for hours. */
+  lowWaterMarkAfter({ n, call }: Progress): number {
+    const { key, incarnation } = this.#init.entry
+    const own = call.path === '' && call.caller === actorCaller(key, incarnation) ? call.n : 0
+    return Math.min(n, this.#neededNumbers.lowestBut(own))
+  }
+
+  /** Must surround every commit with changes of the task queue. */
+  record<Result>(changes: readonly TaskQueueChange[], commit: () => Result): Result {
+    if (changes.length === 0) return commit()
+    const { log } = this.#init
+    const closing = this.#closedBy(changes)
+    const result = commit()
+    for (const change of changes) {
+      if (change[0] === 'send') this.#neededNumbers.openSend(change[1], change[2])
+      else if (change[0] === 'begun') this.#neededNumbers.openRun(change[2])
+      else if (change[0] === 'entered' || change[0] === 'checkpoint')
+        this.#neededNumbers.openRun(openNumberOf(log.taskQueue.call(change[1])))
+      else if (change[0] === 'step') this.#neededNumbers.openRun(change[2].n)
+    }
+    const runnable = this.#isHeld ? [] : changes
+    void log.whenDurable(log.sequence).then(
+      () => this.#acknowledged(runnable, closing),
+      () => {}, // the actor has ended here
+    )
+    if (isEnding(log)) this.#end()
+    if (changesAlarms(changes)) this.ring()
+    if (changesWorkflows(changes)) this.#followWorkflows()
+    return result
+  }
+
+  /** The deletion delivers the sends that are left (last-sends.ts). */
+  #end(): void {
+    this.stop()
+    this.#deleteActor()
+  }
+
+  /** Something may be due. */
+  ring(): void {
+    if (this.#stopped || this.#isHeld) return
+    this.#endPause()
+    this.#workflows?.ring()
+    this.#neededAlarms.ring()
+  }
+
+  /** Asks the host to wake the actor for what is due next. Alarms that are ringing look for the next one themselves. */
+  arm(): void {
+    if (!this.#stopped) this.#services.wakeAt(this.#init.entry.key, this.#ringsAt)
+  }
+
+  get #ringsAt(): number | undefined {
+    if (this.hasPausedWork) return 0
+    const alarmAt = this.#alarms ? this.#alarms.dueAt : this.#init.log.taskQueue.first()?.at
+    const at = Math.min(alarmAt ?? Infinity, this.#workflows?.dueAt ?? Infinity)
+    return at === Infinity ? undefined : at
+  }
+
+  #followWorkflows(): void {
+    if (this.#stopped || !this.#hasStarted) return
+    if (this.#isPaused) return this.#waitForResume() // [paused-mesh-begins-nothing]
+    this.#workflows ??= this.#makeWorkflows()
+    this.#workflows.follow()
+  }
+
+  /** Sends and runs nothing more. The log may still get a last record. */
+  stop(): void {
+    if (this.#stopped) return
+    this.#alarms?.stop()
+    this.#workflows?.stop()
+    this.#outbox?.stop()
+    this.#stopped = true
+  }
+
+  #acknowledged(changes: readonly TaskQueueChange[], closing: readonly number[]): void {
+    const { lines } = this
+    for (const n of closing) this.#neededNumbers.close(n) // [send-open-until-removed]: no later owner can deliver them again
+    for (const [kind, n] of changes) {
+      const entry = kind === 'send' ? this.#init.log.taskQueue.send(n) : undefined
+      // Only now does every later owner know the send under this number [send-after-commit].
+      if (entry !== undefined && !this.#stopped) this.#send(entry)
+    }
+    if (this.lines > lines) this.#init.jobs.owner.used?.() // Deliveries have a weight.
+  }
+
+  /** The task numbers to close once these changes are acknowledged. */
+  #closedBy(changes: readonly TaskQueueChange[]): readonly number[] {
+    const { taskQueue } = this.#init.log
+    return changes.flatMap((change) => {
+      if (change[0] === 'answered') return change[1]
+      if (change[0] === 'ended' || change[0] === 'checkpoint') {
+        const before = openNumberOf(taskQueue.call(change[1]))
+        return before && before !== (change[0] === 'checkpoint' && change[3].n) ? before : []
+      }
+      if (change[0] === 'finished') return numbersIn(taskQueue.workflows.get(change[1]))
+      if (change[0] === 'step') {
+        const before = taskQueue.workflows.get(change[1])?.steps.get(change[2].name)?.n
+        return before && before !== change[2].n ? before : []
+      }
+      if (change[0] === 'failed' && change[3]) return [] // [interrupted-call-keeps-number]
+      if (change[0] !== 'gone' && change[0] !== 'set' && change[0] !== 'failed') return []
+      const n = taskQueue.alarm(change[1])?.n ?? 0
+      // A dead letter keeps the number of its alarm [failed-send-is-dead-letter].
+      return n === 0 || changes.some(([kind, letter]) => kind === 'send' && letter === n) ? [] : n
+    })
+  }
+
+  #commit(changes: readonly TaskQueueChange[]): Promise<void> {
+    const { log, entry } = this.#init
+    if (this.#stopped) return Promise.reject(new Error(`${entry.key} has left this peer`))
+    const durable = this.record(changes, () => log.commitTaskQueue(changes))
+    if (changesAlarms(changes)) this.#init.services.watches.of(entry.key)?.changed()
+    return durable
+  }
+
+  get #services(): TaskQueueServices {
+    return this.#init.services.taskQueue
+  }
+
+  get #neededNumbers(): OpenNumbers {
+    const { log, entry } = this.#init
+    this.#numbers ??= new OpenNumbers(log.taskQueue, this.#services.generation, entry.epoch)
+    return this.#numbers
+  }
+
+  get #neededOutbox(): Outbox {
+    const { entry } = this.#init
+    this.#outbox ??= new Outbox({
+      services: this.#services,
+      actor: entry.key,
+      caller: actorCaller(entry.key, entry.incarnation),
+      open: this.#neededNumbers,
+      commit: (changes) => this.#commit(changes),
+      deliveredUpTo: entry.crashes ? this.#before : 0,
+      stalled: this.#stalled && new Set(this.#stalled),
+      sleptWith: this.#stalled?.length ? this.#before : 0,
+    })
+    return this.#outbox
+  }
+
+  get #neededAlarms(): Alarms {
+    const { entry, info, log, journal } = this.#init
+    this.#alarms ??= new Alarms({
+      services: this.#services,
+      actor: entry.key,
+      incarnation: entry.incarnation,
+      retry: info.retry,
+      log,
+      open: this.#neededNumbers,
+      commit: (changes) => this.#commit(changes),
+      confirm: journal.confirm,
+      arm: () => this.arm(),
+      // An alarm that began at an earlier owner may have crashed it.
+      run: (alarm, isBegun) => this.#run({ ...this.#frameOf(alarm), lost: isBegun ? 1 : 0 }, alarm),
+    })
+    return this.#alarms
+  }
+
+  /** The alarm's run as a call of the actor to itself. */
+  #frameOf(alarm: AlarmEntry): CallFrame {
+    const { n, method, args, version, trace } = alarm
+    const call = ownCall(this.#init.entry, n, '')
+    const open = this.#neededNumbers
+    // Evaluated when the method has its turn: until then, an earlier call may have taken numbers that are not recorded
+    // yet [send-open-until-removed].
+    const lowWaterMarks = {
+      own: 0,
+      get all() {
+        return open.lowest()
+      },
+    }
+    return {
+      ...call,
+      seed: seedOfAlarm(call.actor, alarm),
+      lowWaterMarks,
+      method,
+      args,
+      version,
+      leftMs: NO_LIMIT_MS,
+      ...(trace && { trace }),
+    }
+  }
+}

@@ -1,0 +1,288 @@
+// The calls that one method makes in an attempt at a transaction, or the app's function. Each answer reports the actors
+// that the call has reached. They are gathered here and reported upwards, so that the coordinator knows them all in the end.
+//
+// `checkout` calls `stock.take(item)`, which throws. It may catch that and take another item, because a method that throws
+// has changed nothing. But if `take` had already charged a fee at a third actor, that change could not be undone alone.
+//
+// - [no-half-call-commits] An attempt fails if a call has thrown after a change below it, or has got no answer, or is not
+//   awaited. Catching the error makes no difference.
+// - [one-view-per-actor] An attempt that has met two locks of one actor has lost the first, and with it its changes.
+
+import type { Seed } from '../../../checkpoint/records/seed.ts'
+import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { NotFoundError, ReentrantCallError } from '../../api/errors.ts'
+import type { OwnRows } from '../../modules/queries/query-requests.ts'
+import { Cancellation } from '../call/cancellation.ts'
+import { hashOf } from '../call/keys.ts'
+import { type NestedCall, Occurrences } from '../call/nested-calls.ts'
+import type { CallScopeInit, CallState, InTransaction, JoinedCall } from '../call/scope.ts'
+import type { Waits } from '../call/waits.ts'
+import type { Answer } from '../messages/frames.ts'
+import {
+  type Attempt,
+  nameOfAttempt,
+  type Participant,
+  type RangeRead,
+  type Report,
+  type Setback,
+} from '../messages/transaction-frames.ts'
+import { LOCK } from '../type/reserved.ts'
+import {
+  aborted,
+  cannotTakePart,
+  MOST_ACTORS,
+  MOST_QUERIES,
+  notAwaited,
+  tooManyActors,
+  tooManyQueries,
+} from './limits.ts'
+import type { Steps } from './steps.ts'
+
+/** A call may take this much longer than its work, for its way there and back. The rest of its time counts as waiting. */
+const TRAVEL_MS = 100
+
+export interface Failure {
+  readonly setback: Setback
+  readonly obstacle?: ActorKey | undefined
+  readonly error?: unknown
+}
+
+export const CONFLICT: Failure = { setback: 'conflict' }
+export const fatal = (error: unknown): Failure => ({ setback: 'error', error })
+
+export interface TransactionCallsInit {
+  readonly steps: Steps
+  readonly attempt: Attempt
+  /** The actor whose method it is, after those that wait for it. */
+  readonly chain: readonly ActorKey[]
+  readonly seed: () => Seed
+  readonly waits: Waits
+}
+
+type Named = Pick<NestedCall, 'target' | 'method'>
+
+export class TransactionCalls implements InTransaction {
+  readonly attempt: Attempt
+  readonly name: string
+  readonly waits: Waits
+  readonly participants = new Map<ActorKey, Participant>()
+  readonly ranges: RangeRead[] = []
+  readonly cancellation = new Cancellation()
+  /** Once it is set, the code has no effect any more, and nobody waits for it. */
+  failure: Failure | undefined
+  /** The error of a call that had changed something. It replaces the result [no-half-call-commits]. */
+  uncatchable: { readonly error: unknown } | undefined
+  isCommitted = false
+  /** It waits for its first lock [obstacle-comes-first]. */
+  holdsNothing = false
+  draft: CallState | undefined
+  readonly #init: TransactionCallsInit
+  readonly #open = new Set<Named>()
+  /** For each open query, the function that ends its wait. */
+  readonly #queries = new Set<() => void>()
+  /** The actors that may have a lock, whether or not they have answered. */
+  readonly #called = new Set<ActorKey>()
+  #counts: Occurrences | undefined
+  #changed: (() => void) | undefined
+  #began: number
+  #deadline = Number.POSITIVE_INFINITY
+  #waitedMs = 0
+
+  constructor(init: TransactionCallsInit) {
+    this.#init = init
+    this.attempt = init.attempt
+    this.name = nameOfAttempt(init.attempt)
+    this.waits = init.waits
+    this.#began = init.steps.clock.now()
+  }
+
+  /** For how long its calls and queries have waited for locks and hosts, in milliseconds. */
+  get waitedMs(): number {
+    return this.#waitedMs
+  }
+
+  /** Gives the code that begins now its time, on the monotonic clock. Returns what its scope needs for the transaction. */
+  begin(deadline: number): Partial<CallScopeInit> {
+    this.#began = this.#init.steps.clock.now()
+    this.#deadline = deadline
+    this.#waitedMs = 0
+    const { seed, waits } = this.#init
+    return { transaction: this, cancellation: this.cancellation, deadline, seed, waits }
+  }
+
+  /** The outcome of that code, once its calls have ended. Undefined as soon as the attempt has failed. */
+  outcomeOf<Outcome extends object>(
+    returned: Outcome | Promise<Outcome>,
+  ): Outcome | undefined | Promise<Outcome | undefined> {
+    if (returned instanceof Promise || this.#open.size > 0) return this.#awaitEnd(returned)
+    return this.failure ? undefined : returned
+  }
+
+  async #awaitEnd<Outcome extends object>(
+    returned: Outcome | Promise<Outcome>,
+  ): Promise<Outcome | undefined> {
+    const { clock } = this.#init.steps
+    const timer = clock.setTimer(Math.max(0, this.#deadline - clock.now()), () => this.#expire())
+    try {
+      const outcome = await Promise.race([returned, this.#until(() => false)])
+      const [open] = this.#open
+      if (open && outcome && !('error' in outcome)) this.fail(fatal(notAwaited(open.target.key, open.method)))
+      // After a throw in `Promise.all`, the other calls still report what the error may have depended on.
+      if (open) await this.#until(() => this.#open.size === 0)
+      return this.failure ? undefined : outcome
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  /** Also resolves when the attempt fails. */
+  #until(condition: () => boolean): Promise<undefined> {
+    return new Promise((resolve) => {
+      this.#changed = () => {
+        if (this.failure || condition()) resolve(undefined)
+      }
+      this.#changed()
+    })
+  }
+
+  #expire(): void {
+    const [oldest] = this.#open
+    this.fail({ setback: 'expired', obstacle: oldest?.target.key })
+  }
+
+  /** Ends the open calls, and frees the locks that are known here. Only the first failure counts. */
+  fail(failure: Failure): void {
+    if (this.failure !== undefined) return
+    this.failure = failure
+    for (const end of this.#queries) end()
+    this.cancellation.cancel()
+    for (const { actor, found } of this.participants.values()) if (found !== 'absent') this.#called.add(actor)
+    for (const actor of this.#called) this.#init.steps.tell(actor, 'unlock', this.name)
+    this.#changed?.()
+  }
+
+  add(its: Participant): void {
+    const known = this.participants.get(its.actor)
+    const merged = known ? merge(known, its) : its
+    if (merged === undefined) return this.fail(CONFLICT) // [one-view-per-actor]
+    if (this.participants.set(its.actor, merged).size > MOST_ACTORS) this.fail(fatal(tooManyActors()))
+  }
+
+  addRange(read: RangeRead): void {
+    if (this.ranges.push(read) > MOST_QUERIES) this.fail(fatal(tooManyQueries()))
+  }
+
+  report(): Report {
+    const workMs = Math.max(0, this.#init.steps.clock.now() - this.#began - this.#waitedMs)
+    const { setback, obstacle } = this.failure ?? {}
+    const participants = [...this.participants.values()]
+    const ranges = this.ranges.length > 0 && { ranges: [...this.ranges] }
+    return { participants, ...ranges, workMs, ...(setback && { setback }), ...(obstacle && { obstacle }) }
+  }
+
+  join(call: NestedCall): JoinedCall {
+    const { steps, seed } = this.#init
+    const { target, method } = call
+    this.#check(call)
+    if (this.failure) throw aborted()
+    if (this.uncatchable) throw this.uncatchable.error
+    const open = { target, method }
+    const began = steps.clock.now()
+    this.#open.add(open)
+    this.#called.add(target.key)
+    this.#counts ??= new Occurrences()
+    // The arguments do not count, so that each attempt draws the same IDs.
+    const to = JSON.stringify([target.key, method, undefined])
+    const own = seed()
+    return {
+      identity: steps.identityIn(this.attempt),
+      transaction: {
+        ...this.attempt,
+        writers: this.#writers,
+        ...(this.holdsNothing && { holdsNothing: true }),
+      },
+      seed: {
+        id: hashOf(`${own.id} ${own.throws ?? 0} ${this.#counts.next(to)} ${to}`),
+        at: own.at,
+      },
+      ended: (answer, error) => {
+        const report = answer && 'report' in answer ? answer.report : undefined
+        this.#waitedMs += Math.max(0, steps.clock.now() - began - (report?.workMs ?? 0) - TRAVEL_MS)
+        if (report !== undefined) this.#take(report, answer!, error)
+        else this.#takeUnreported(open, answer, error)
+        this.#open.delete(open)
+        this.#changed?.()
+        return this.failure && (this.failure.error ?? aborted())
+      },
+    }
+  }
+
+  waitFor<Result>(query: Promise<Result>): Promise<Result> {
+    const { clock } = this.#init.steps
+    const began = clock.now()
+    const end = (): void => {
+      if (this.#queries.delete(end)) this.#waitedMs += Math.max(0, clock.now() - began - TRAVEL_MS)
+    }
+    this.#queries.add(end)
+    return query.finally(end)
+  }
+
+  #check({ target, method, key }: NestedCall): void {
+    if (key !== undefined)
+      throw cannotTakePart(
+        `A call of ${target.key}.${method} with an idempotency key or a session`,
+        'Give the key to the transaction, where it covers all calls',
+      )
+    if (this.#called.size >= MOST_ACTORS && !this.#called.has(target.key)) this.fail(fatal(tooManyActors()))
+    if (this.failure?.error) throw this.failure.error
+  }
+
+  #take({ participants, ranges = [], setback, obstacle }: Report, { kind }: Answer, error: unknown): void {
+    for (const each of participants) this.add(each)
+    for (const each of ranges) this.addRange(each)
+    if (setback !== undefined) this.fail({ setback, obstacle, ...(setback === 'error' && { error }) })
+    else if (kind === 'error' && participants.some(({ writes }) => writes > 0)) this.uncatchable ??= { error }
+  }
+
+  /** No method has run for such an answer. Without an answer, one may have [no-half-call-commits]. */
+  #takeUnreported({ target: { key }, method }: Named, answer: Answer | undefined, error: unknown): void {
+    const { chain, steps } = this.#init
+    if (error instanceof ReentrantCallError) {
+      // Another attempt cannot help if the actor waits for this very call, or if this one holds nothing. The root is in the
+      // chain, but does not wait for its own lock.
+      const isFinal = method === LOCK ? this.holdsNothing : chain.includes(key)
+      if (!isFinal) this.fail({ setback: 'conflict', obstacle: key })
+    } else if (answer !== undefined) return
+    else if (error instanceof NotFoundError) this.add({ actor: key, found: 'absent', token: '', writes: 0 })
+    else if (steps.clock.now() >= this.#deadline - 1) this.#expire()
+    else this.fail(steps.isOver(this.attempt) ? CONFLICT : fatal(error))
+  }
+
+  get #writers(): readonly ActorKey[] {
+    const own = [...this.participants.values()].flatMap(({ actor, writes }) => (writes > 0 ? actor : []))
+    return own.length === 0 ? this.attempt.writers : [...new Set([...this.attempt.writers, ...own])]
+  }
+
+  async changedRows(
+    type: string,
+    index: string,
+    definition: string | undefined,
+  ): Promise<readonly OwnRows[]> {
+    const { steps, chain } = this.#init
+    const actors = [...new Set([...this.#writers, ...chain])].filter((each) => typeOfActor(each) === type)
+    const ask = async (actor: ActorKey) => {
+      const leftMs = this.#deadline - steps.clock.now()
+      const { rows } = await steps.ask(actor, { kind: 'rows', attempt: this.name, index, definition }, leftMs)
+      return rows ? [[nameOfActor(actor), rows] as const] : []
+    }
+    return (await Promise.all(actors.map(ask))).flat()
+  }
+}
+
+/** Undefined if the two do not fit together. An actor that was absent may be created by the attempt itself. */
+function merge(a: Participant, b: Participant): Participant | undefined {
+  if ((a.found === 'absent') !== (b.found === 'absent'))
+    return [a, b].find(({ found }) => found === 'provisional')
+  if (a.token !== b.token) return undefined
+  return { ...a, writes: a.writes + b.writes, ...(b.changesKeys && { changesKeys: true }) }
+}

@@ -1,0 +1,365 @@
+// Describes a class of actors for the runtime: its name, its checked options, and the methods that can be called.
+
+import { types } from 'node:util'
+import type { Capability, ClassOptions, TypeEntry } from '../../../mesh/capabilities.ts'
+import { DEFAULT_REPLICAS } from '../../../mesh/log-types.ts'
+import type { ActorClass } from '../../api/actor.ts'
+import { Actor, COPY } from '../../api/actor.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
+import { RESERVED_METHODS } from '../../api/class-checks.ts'
+import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
+import { checkNames } from '../../api/option-names.ts'
+import { RECORD } from '../../api/watch.ts'
+import { type IndexInfo, indexesOf } from '../../modules/queries/indexes.ts'
+import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
+import { type Isolation, isolationOf } from './isolation.ts'
+import { checkLabels, placementOf } from './placement.ts'
+import { BUILT_IN, isReserved, RECEIPTS_TYPE, RESOLVE_WORKFLOW, SYSTEM_CALLS, TERMINATE } from './reserved.ts'
+import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
+import { workVersionOf } from './stored-work.ts'
+
+export interface TypeInfo extends TypeEntry {
+  readonly name: string
+  readonly type: ActorClass
+  /** Failures in a row after which an actor is still started again; -1: no limit. */
+  readonly maxRestarts: number
+  /** Version of the class's states; 0 if it has none. */
+  readonly version: number
+  /** The version that its new work stores [work-knows-its-version]. */
+  readonly workVersion: number
+  readonly methods: ReadonlySet<string>
+  /** Also includes the methods that only the actor's own alarms may call. */
+  readonly allMethods: ReadonlySet<string>
+  /** The {@link HOOKS} that the class has. */
+  readonly hooks: ReadonlySet<string>
+  readonly readOnly: ReadonlySet<string>
+  /** The reads that depend on more than the state, the presences and their arguments. */
+  readonly volatile: ReadonlySet<string>
+  readonly transactions: ReadonlySet<string>
+  /** The methods that create an actor. */
+  readonly creates: ReadonlySet<string>
+  /** Reads of an actor that does not exist see its first state. Otherwise they fail. */
+  readonly hasStandIns: boolean
+  /** A new owner starts the actors that were awake. Others start when they are called or due. */
+  readonly staysAwake: boolean
+  /** The class has {@link OWN_STATE}, so its state is in its own fields. */
+  readonly ownState: boolean
+  readonly indexes: readonly IndexInfo[]
+  /** Undefined if the actors run in the peer's thread. */
+  readonly isolation: Isolation | undefined
+  /** When the change of a method is written, if that is after its answer. */
+  readonly relaxed: RelaxedOf
+  /** -1: until the time-out. */
+  readonly maxRetries: number
+  /** For sends and alarms whose method throws. */
+  readonly retry: RetryPolicy
+  /** 0: never passivated. Undefined: the runtime's default. */
+  readonly idleMs: number | undefined
+}
+
+/** Methods that only the runtime calls. */
+const HOOKS: ReadonlySet<string> = new Set(['onActivate', 'onDeactivate'])
+/** A class must have both or neither. */
+const OWN_STATE: readonly string[] = ['getState', 'loadState']
+/** More replicas slow down every write, without making anything safer in practice. */
+const MAX_REPLICAS = 9
+
+/** `given`: the name for which the class was registered, if there is one. Throws BadInputError with the class and the cause. */
+export function describeType(type: ActorClass, given?: string): TypeInfo {
+  checkIsActor(type, given)
+  const name = given ?? type.actorName ?? type.name
+  if (!/^[^/\s]+$/.test(name)) {
+    throw new BadInputError(
+      `an actor type can't be named ${JSON.stringify(name)}. Set static actorName to a name without slashes and spaces`,
+    )
+  }
+  if (isReserved(name) && !(BUILT_IN in type))
+    throw new BadInputError(`${name} is a name of the mesh's own. Set static actorName to another one`)
+  const input = optionsOf(type)
+  if ('history' in input)
+    throw new BadInputError(
+      `${name}.options.history does not exist, so remove it. The mesh keeps the history of the last day by itself, and the option archive of createNode keeps more`,
+    )
+  checkNames(input, OPTIONS, `${name}.options`)
+  const all = withoutGenerators(name, type, [...methodsOf(type)])
+  const allMethods = new Set(all.filter((method) => !HOOKS.has(method)))
+  const methods = new Set([...allMethods].filter((method) => !method.startsWith('_')))
+  for (const method of RESERVED_METHODS)
+    if (methods.has(method))
+      throw new BadInputError(
+        `${name}.${method} can't be called, because references need the name ${method} themselves. Rename it`,
+      )
+  const readOnly = new Set(input.readOnly ?? [])
+  for (const method of readOnly) {
+    if (!methods.has(method))
+      throw new BadInputError(`${name}.options.readOnly names ${method}, which is not a method of ${name}`)
+  }
+  const volatile = new Set(input.volatile ?? [])
+  for (const method of volatile)
+    if (!readOnly.has(method))
+      throw new BadInputError(
+        `${name}.options.volatile names ${method}, which is not in readOnly. List it there, too`,
+      )
+  const options = registryOptions(name, input)
+  const layout = layoutOf(name, options)
+  const version = versionOf(name, type)
+  return {
+    name,
+    type,
+    options,
+    layout,
+    maxRestarts: limit(name, 'maxRestarts', input.maxRestarts ?? -1, -1),
+    // Only an actor that is known to have been awake can count a crash of its host.
+    staysAwake: layout !== 'hashed' || input.idleMs === 0 || (input.maxRestarts ?? -1) >= 0,
+    creates: createsOf(name, input, methods, readOnly),
+    hasStandIns: input.creates === undefined && (layout === 'hashed' || isReserved(name)),
+    version,
+    workVersion: workVersionOf(name, type, version),
+    methods,
+    allMethods,
+    hooks: new Set(all.filter((method) => HOOKS.has(method))),
+    readOnly,
+    volatile,
+    transactions: transactionsOf(name, input, allMethods),
+    ownState: hasOwnState(name, methods),
+    indexes: indexesOf(name, type),
+    isolation: isolationOf(name, type, input),
+    relaxed: relaxedOf(name, input, allMethods),
+    maxRetries: limit(name, 'maxRetries', input.maxRetries ?? -1, -1),
+    retry: retryPolicyOf(`${name}.options.retry`, input.retry),
+    idleMs: input.idleMs === undefined ? undefined : limit(name, 'idleMs', input.idleMs, 0),
+  }
+}
+
+/**
+ * JavaScript replaces the `options` of a base class as a whole. But a subclass with `{ replicas: 5 }` has the same methods,
+ * so it keeps what its base says about them. Otherwise `transfer` would stop being a transaction without a word.
+ */
+export function optionsOf(type: ActorClass): ActorOptions {
+  const base: ActorClass = Object.getPrototypeOf(type)
+  const own = type.options ?? {}
+  if (!(base.prototype instanceof Actor)) return own
+  const inherited = optionsOf(base)
+  const ofMethods = Object.entries(inherited).filter(([name]) => ABOUT_METHODS.has(name))
+  const merged: ActorOptions = { ...Object.fromEntries(ofMethods), ...own }
+  const { transactions = [], readOnly } = merged
+  // `transactionsOf` says what is wrong with anything but a list.
+  if (!Array.isArray(transactions)) return merged
+  const stillRead = inherited.volatile?.filter((method) => readOnly?.includes(method)) ?? []
+  return {
+    ...merged,
+    transactions: [...(inherited.transactions ?? []), ...transactions],
+    volatile: [...stillRead, ...(own.volatile ?? [])],
+  }
+}
+
+const ABOUT_METHODS: ReadonlySet<string> = new Set(['readOnly', 'creates', 'checkpointPerMethod'])
+
+/** What other peers learn of the class. */
+export const capabilityOf = ({
+  type,
+  version,
+  allMethods,
+  creates,
+  layout,
+  options,
+  indexes,
+}: TypeInfo): Capability => ({
+  version,
+  ...(type.downgrade && { canDowngrade: true }),
+  methods: [...allMethods],
+  creates: [...creates],
+  ...(indexes.length > 0 && {
+    indexes: Object.fromEntries(indexes.map(({ name, definition }) => [name, definition])),
+  }),
+  layout,
+  options,
+})
+
+/** Resources are reserved per actor, so each needs its own shard. The mesh's own actors get one too, if they are few, so that they spread evenly. */
+const layoutOf = (name: string, { placement = {} }: ClassOptions): TypeEntry['layout'] =>
+  placement.resources !== undefined || (isReserved(name) && name !== RECEIPTS_TYPE) ? 'dedicated' : 'hashed'
+
+function createsOf(
+  name: string,
+  { creates }: ActorOptions,
+  methods: ReadonlySet<string>,
+  readOnly: ReadonlySet<string>,
+): ReadonlySet<string> {
+  const writes = new Set([...methods].filter((method) => !readOnly.has(method)))
+  if (creates === undefined) return writes
+  const wrong = Array.isArray(creates) ? creates.find((method) => !writes.has(method)) : creates
+  if (wrong === undefined) return new Set(creates)
+  throw new BadInputError(
+    `${name}.options.creates has ${JSON.stringify(wrong)}, but must be a list of methods that are not in readOnly: ${[...writes].join(', ')}`,
+  )
+}
+
+function transactionsOf(
+  name: string,
+  { transactions = [], isolation }: ActorOptions,
+  methods: ReadonlySet<string>,
+): ReadonlySet<string> {
+  const wrong = Array.isArray(transactions) ? transactions.find((each) => !methods.has(each)) : transactions
+  if (wrong !== undefined)
+    throw new BadInputError(
+      `${name}.options.transactions has ${JSON.stringify(wrong)}, but must be a list of methods: ${[...methods].join(', ')}`,
+    )
+  if (transactions.length > 0 && (isolation !== undefined || OWN_STATE.every((each) => methods.has(each))))
+    throw new BadInputError(
+      `${name} can't have transactions, because it ${isolation ? 'runs in a worker' : 'keeps its state in its own fields'}. Keep the data that they change in this.state of another class`,
+    )
+  return new Set(transactions)
+}
+
+function checkIsActor(type: ActorClass, given: string | undefined): void {
+  if (typeof type === 'function' && type.prototype instanceof Actor) return
+  const name = given ?? (typeof type === 'function' ? type.name : String(type))
+  const here: unknown = Reflect.get(Actor, COPY)
+  const other: unknown = typeof type === 'function' ? Reflect.get(type, COPY) : undefined
+  if (other === undefined)
+    throw new BadInputError(`${name} is not an actor. It must be a class that extends Actor`)
+  throw new BadInputError(
+    other === here
+      ? `${name} extends Actor of an earlier import: actor-mesh was loaded twice from ${here}. Where a test runner resets modules, import the class again, too`
+      : `${name} extends the Actor of another copy of actor-mesh, which lies in ${other}; this one lies in ${here}. Install one for both: "npm ls actor-mesh" shows who brings them, "npm dedupe" may be enough`,
+  )
+}
+
+function hasOwnState(name: string, methods: ReadonlySet<string>): boolean {
+  const [missing, ...more] = OWN_STATE.filter((method) => !methods.has(method))
+  if (missing === undefined) return true
+  if (more.length > 0) return false
+  const [there] = OWN_STATE.filter((method) => method !== missing)
+  throw new BadInputError(
+    `${name} has ${there} and no ${missing}: a class with both keeps its state in its own fields; rename ${there} where that is not meant`,
+  )
+}
+
+function versionOf(name: string, { version = 0, migrate, downgrade, schema }: ActorClass): number {
+  if (!Number.isSafeInteger(version) || version < 0)
+    throw new BadInputError(`${name}.version is ${version}, but must be a whole number of at least 0`)
+  if (migrate !== undefined && typeof migrate !== 'function')
+    throw new BadInputError(`${name}.migrate must be a function: static migrate(state, fromVersion) { … }`)
+  if (downgrade !== undefined && (typeof downgrade !== 'function' || version === 0))
+    throw new BadInputError(
+      `${name}.downgrade has to be a function, and needs a static version above 0: static downgrade(state, toVersion) { … }`,
+    )
+  if (schema !== undefined && typeof schema?.['~standard']?.validate !== 'function')
+    throw new BadInputError(
+      `${name}.schema is no Standard Schema. Give it one for the state, such as z.object({ … }) of zod, or rename it`,
+    )
+  if (migrate !== undefined && version === 0)
+    throw new BadInputError(
+      `${name} has migrate and no version: set static version, and raise it whenever the state changes its shape`,
+    )
+  return version
+}
+
+const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
+  maxRestarts: true,
+  maxRetries: true,
+  replicas: true,
+  labels: true,
+  resources: true,
+  owner: true,
+  idleMs: true,
+  readOnly: true,
+  volatile: true,
+  creates: true,
+  transactions: true,
+  isolation: true,
+  checkpoint: true,
+  checkpointPerMethod: true,
+  retry: true,
+}
+
+function registryOptions(name: string, input: ActorOptions): ClassOptions {
+  const wanted = typeof input.replicas === 'number' ? { count: input.replicas } : (input.replicas ?? {})
+  const replicas = limit(name, 'replicas', wanted.count ?? DEFAULT_REPLICAS, 1)
+  if (replicas > MAX_REPLICAS)
+    throw new BadInputError(`${name}.options.replicas is ${replicas}, but must be at most ${MAX_REPLICAS}`)
+  const placement = placementOf(name, input)
+  checkLabels(input.labels ?? {}, `${name}.options.labels`)
+  checkLabels(wanted.labels ?? {}, `${name}.options.replicas.labels`)
+  return {
+    class: {
+      replicas,
+      ...(wanted.labels === undefined ? {} : { labels: wanted.labels }),
+      ...(wanted.peers === undefined ? {} : { peers: wanted.peers }),
+    },
+    labels: input.labels ?? {},
+    ...(placement && { placement }),
+    ...(input.isolation !== undefined && { isolated: true }),
+  }
+}
+
+function limit(type: string, option: string, value: number, least: number): number {
+  if (Number.isSafeInteger(value) && value >= least) return value
+  throw new BadInputError(
+    `${type}.options.${option} is ${value}, but must be a whole number of at least ${least}`,
+  )
+}
+
+/** The methods of the class and of its bases below Actor. */
+function methodsOf(type: ActorClass): ReadonlySet<string> {
+  const methods = new Set<string>()
+  let prototype: object = type.prototype
+  while (prototype !== Actor.prototype && prototype !== Object.prototype) {
+    for (const [key, { value }] of Object.entries(Object.getOwnPropertyDescriptors(prototype)))
+      if (typeof value === 'function' && key !== 'constructor') methods.add(key)
+    prototype = Object.getPrototypeOf(prototype) as object
+  }
+  return methods
+}
+
+/** A generator can only be a helper of the class's own methods. Throws BadInputError for a public one. */
+function withoutGenerators(name: string, type: ActorClass, methods: readonly string[]): readonly string[] {
+  const generators = methods.filter((method) =>
+    types.isGeneratorFunction(Reflect.get(type.prototype, method)),
+  )
+  const method = generators.find((each) => !each.startsWith('_'))
+  if (method === undefined) return methods.filter((each) => !generators.includes(each))
+  throw new BadInputError(
+    `${name}.${method} is a generator, but a call has only one result. To follow changes, watch a method in readOnly: for await (const value of ref.watch.method()). To read much, return pages: ${method}(after, limit). If only the class uses it, name it _${method}`,
+  )
+}
+
+/** `system`: the runtime calls the method as a system call. `alarm`: the actor itself does. */
+export type How = 'call' | 'watch' | 'system' | 'alarm'
+
+/** Throws UnknownMethodError. */
+export function checkMethod(info: TypeInfo, method: string, how: How): void {
+  if (how === 'system' && (SYSTEM_CALLS.has(method) || method === TERMINATE)) return
+  if (how === 'alarm' && method === RESOLVE_WORKFLOW) return
+  if (how === 'watch' && method === RECORD) return
+  if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) {
+    if (how === 'watch') checkWatchable(info, method)
+    return
+  }
+  const known = [...info.methods].sort()
+  const available = known.length === 0 ? 'it has none' : `it has ${known.join(', ')}`
+  throw new UnknownMethodError(
+    `${info.name} has no method ${JSON.stringify(method)} that can be called: ${available}`,
+  )
+}
+
+function checkWatchable(info: TypeInfo, method: string): void {
+  if (!info.readOnly.has(method))
+    throw new UnknownMethodError(
+      `${info.name}.${method} can't be watched, nor called by a watched method, because it may change the state. If it only reads, list it in ${info.name}.options.readOnly`,
+    )
+  const refusal = whyNoQuery(info, method)
+  if (refusal && types.isAsyncFunction(Reflect.get(info.type.prototype, method))) throw refusal
+}
+
+/** Undefined if the method may be a live query. That waits for its inputs, and so can have neither a turn nor locks. */
+export function whyNoQuery({ name, ownState, transactions }: TypeInfo, method: string): Error | undefined {
+  if (!ownState && !transactions.has(method)) return undefined
+  const reason = ownState
+    ? 'its class has getState, so all calls would have to wait for it. Move it to a class without getState'
+    : 'it is a transaction. Watch a method that is not listed in transactions'
+  return new UnknownMethodError(
+    `${name}.${method} can't be watched, because it is asynchronous, and ${reason}`,
+  )
+}

@@ -1,0 +1,123 @@
+// What a release says about a consumer, and which host runs it. Every peer derives that host from the registry.
+
+import type { Capabilities } from '../../../mesh/capabilities.ts'
+import { hash53 } from '../../../mesh/placement/hash.ts'
+import { downgradeTarget } from '../../../mesh/registry/migrations.ts'
+import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
+import type { Consumer } from '../../api/consumers.ts'
+import { BadInputError } from '../../api/errors.ts'
+import { checkNames } from '../../api/option-names.ts'
+import type { ActorTypes } from '../../kernel/type/known-types.ts'
+import { isReserved } from '../../kernel/type/reserved.ts'
+import { DEFAULT_RETRY, type RetryPolicy, retryPolicyOf } from '../../kernel/type/retry-policy.ts'
+import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
+import { isLive } from '../queries/index-hosts.ts'
+
+/** A consumer with its defaults. */
+export interface Declared extends Required<Pick<Consumer, 'version' | 'batchSize' | 'timeoutMs'>> {
+  readonly name: string
+  readonly info: TypeInfo
+  readonly retry: RetryPolicy
+  readonly code: Pick<Consumer, 'handle' | 'reset'>
+}
+
+const MEMBERS: Readonly<Record<keyof Consumer, true>> = {
+  actor: true,
+  handle: true,
+  reset: true,
+  version: true,
+  batchSize: true,
+  timeoutMs: true,
+  retry: true,
+}
+/** Attempts go on for as long as an outage lasts, so the pauses stay short. */
+const RETRY: RetryPolicy = { ...DEFAULT_RETRY, maxDelayMs: 64_000 }
+
+/** Throws BadInputError. */
+export function checkConsumers(
+  consumers: Readonly<Record<string, Consumer>>,
+  types: ActorTypes,
+): readonly Declared[] {
+  return Object.entries(consumers).map(([name, code]) => {
+    const where = `consumers.${name}`
+    if (!/^[a-z][\w-]{0,63}$/i.test(name))
+      throw new BadInputError(
+        `${JSON.stringify(name)} can't be the name of a consumer: begin with a letter, and use up to 64 letters, digits, - and _`,
+      )
+    if (typeof code?.handle !== 'function' || typeof code.reset !== 'function')
+      throw new BadInputError(
+        `${where} is incomplete: write { actor: 'Ticket', handle(changes) { … }, reset() { … } }. If it keeps no copy, reset may be empty`,
+      )
+    checkNames(code, MEMBERS, where)
+    const info = typeof code.actor === 'string' && !isReserved(code.actor) && types.find(code.actor)
+    if (!info) throw new BadInputError(`${where}.actor must be the name of a class in "actors", as a text`)
+    const whole = (
+      key: 'version' | 'batchSize' | 'timeoutMs',
+      usual: number,
+      least: number,
+      most: number,
+    ) => {
+      const value = code[key] ?? usual
+      if (Number.isInteger(value) && value >= least && value <= most) return value
+      throw new BadInputError(
+        `${where}.${key} is ${value}, but must be a whole number from ${least} to ${most}`,
+      )
+    }
+    return {
+      name,
+      info,
+      code,
+      version: whole('version', 0, 0, Number.MAX_SAFE_INTEGER),
+      batchSize: whole('batchSize', 500, 1, 10_000),
+      timeoutMs: whole('timeoutMs', 30_000, 1, MAX_TIMEOUT_MS),
+      retry: retryPolicyOf(`${where}.retry`, code.retry, RETRY),
+    }
+  })
+}
+
+export function withConsumers(capabilities: Capabilities, all: readonly Declared[]): Capabilities {
+  const followed = Array.from(
+    Map.groupBy(all, ({ info }) => info.name),
+    ([type, its]) => [
+      type,
+      {
+        ...capabilities[type]!,
+        consumers: Object.fromEntries(its.map(({ name, version }) => [name, version])),
+      },
+    ],
+  )
+  return { ...capabilities, ...Object.fromEntries(followed) }
+}
+
+export interface Offer {
+  readonly name: string
+  readonly type: string
+  readonly peer: PeerEntry
+  readonly classVersion: number
+  readonly version: number
+}
+
+/** Also those of hosts that are away. A peer that only calls, such as a script, may have any release, so it offers nothing. */
+export const offersIn = ({ peers }: RegistryState): readonly Offer[] =>
+  [...peers.values()]
+    .filter(({ canHost }) => canHost)
+    .flatMap((peer) =>
+      Object.entries(peer.capabilities ?? {}).flatMap(([type, { version: classVersion, consumers = {} }]) =>
+        Object.entries(consumers).map(([name, version]) => ({ name, type, peer, classVersion, version })),
+      ),
+    )
+
+/**
+ * The host with the newest class, because only that can read all states. In a downgrade, those with the older class come first.
+ * Among equals, consumers spread by their names.
+ */
+export function chosenOffer(registry: RegistryState, name: string): Offer | undefined {
+  const rankOf = ({ peer }: Offer): number => hash53(`${name} ${peer.peer}`)
+  const classOf = ({ type, classVersion }: Offer): number =>
+    downgradeTarget(registry, type, classVersion) === undefined ? classVersion : -1
+  return offersIn(registry)
+    .filter((offer) => offer.name === name)
+    .filter(({ peer }) => isLive(registry, peer) && !peer.leaving)
+    .sort((a, b) => classOf(b) - classOf(a) || b.version - a.version || rankOf(a) - rankOf(b))[0]
+}

@@ -1,0 +1,124 @@
+// The built-in actor that keeps the cursors of all consumers, and knows which boot runs each (ADR 0071).
+//
+// - [one-consumer-at-a-time] A lease belongs to a boot until that gives it back, or the registry has the boot as dead. No
+//   clock takes part. The holder reports here after each call of the app's code, and makes no other without the answer.
+// - [token-only-rises] Each answer has a higher fencing token than all before. Tokens begin at the time, so that they also
+//   rise in a mesh that was restored, whose last token is that of its backup.
+// - [lease-counts-crashes] A lease is the poison check of its consumer. A holder that dies before it has tried all that was
+//   waiting adds to the blame, and the next one waits as for any other quarantined work (../../kernel/activation/culprits.ts).
+
+import { type ActorKey, actorKey, type BootId } from '../../../mesh/ids.ts'
+import { RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
+import { Actor, type ActorClass } from '../../api/actor.ts'
+import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { isOver } from '../../kernel/activation/callers.ts'
+import { type Culprits, isHeldBack, WHY_QUARANTINED } from '../../kernel/activation/culprits.ts'
+import { BUILT_IN, CONSUMERS_TYPE } from '../../kernel/type/reserved.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { chosenOffer } from './declaration.ts'
+
+export interface Position {
+  /** Without one, the consumer begins with `reset`. */
+  readonly cursor: string | undefined
+  /** In wall-clock milliseconds, so that its lag outlasts a change of host. Undefined if it had handled all. */
+  readonly behindSince: number | undefined
+}
+
+interface Blame {
+  /** As in a poison check: the holders that were lost after the first one. */
+  readonly lost: number
+  /** Wall-clock milliseconds. */
+  readonly lostAt: number
+  /** The digest of the batch that a holder has named. */
+  readonly culprit: string | undefined
+}
+
+export interface Lease extends Position {
+  readonly blame?: Blame | undefined
+  readonly token: number
+  /** How often an operator has had the consumer begin anew. */
+  readonly resets: number
+}
+
+interface Entry extends Lease {
+  /** The type and the consumer's version, to which the cursor belongs. */
+  readonly source: string
+  readonly holder: BootId | undefined
+}
+
+const BEGINNING = { cursor: undefined, behindSince: undefined, blame: undefined }
+const TOKENS_PER_MS = 1000
+
+/** Stands for the consumer in an origin, whose method is the boot of the holder, and whose arguments are the batch. */
+export const keyOfConsumer = (name: string): ActorKey => actorKey(CONSUMERS_TYPE, name)
+
+export const leasesOn = (mesh: MeshHandle, clock: Clock, culprits: Culprits): ActorClass =>
+  class Leases extends Actor {
+    static readonly actorName = CONSUMERS_TYPE
+    static readonly [BUILT_IN] = true
+    static readonly options = { readOnly: ['resetsOf'] }
+    /** A consumer that no release declares any more stays, so that it goes on after a rollback. */
+    override state = { consumers: new Map<string, Entry>() }
+
+    /** Undefined if it is not that boot's turn yet. A text says why the consumer must not run at all. */
+    acquire(name: string, boot: BootId): Lease | string | undefined {
+      this.#blameLostHolder(name)
+      const known = this.state.consumers.get(name)
+      const { holder = boot, token = 0, resets = 0 } = known ?? {}
+      const offer = chosenOffer(mesh.registry!, name)
+      if (offer?.peer.boot !== boot) return undefined
+      if (holder !== boot) return undefined // [one-consumer-at-a-time]
+      const source = `${offer.type} ${offer.version}`
+      const position = known?.source === source ? known : BEGINNING
+      const { blame } = position
+      // A time in the future is from a wrong clock, and must not stop the consumer until then.
+      if (blame && isHeldBack(mesh, blame.lost, Math.abs(clock.wall() - blame.lostAt)))
+        return `it is quarantined: ${WHY_QUARANTINED}. It runs again after a pause, or at once after "mesh consumers reset ${name}" or with another version`
+      return this.#renew(name, { ...position, source, holder: boot, token, resets })
+    }
+
+    /** Undefined if the lease is over. `hasTriedAll`: the holder has survived all that was waiting for it. */
+    save(
+      name: string,
+      boot: BootId,
+      resets: number,
+      position: Position,
+      hasTriedAll: boolean,
+    ): Lease | undefined {
+      const known = this.state.consumers.get(name)
+      if (known?.holder !== boot || known.resets !== resets) return undefined
+      return this.#renew(name, { ...known, ...position, blame: hasTriedAll ? undefined : known.blame })
+    }
+
+    giveUp(name: string, boot: BootId): void {
+      const known = this.state.consumers.get(name)
+      if (known?.holder === boot) this.state.consumers.set(name, { ...known, holder: undefined })
+    }
+
+    /** The holder stays, because it may be in the middle of a call. */
+    reset(name: string): void {
+      const known = this.state.consumers.get(name)
+      if (known) this.state.consumers.set(name, { ...known, ...BEGINNING, resets: known.resets + 1 })
+    }
+
+    resetsOf(name: string): number {
+      return this.state.consumers.get(name)?.resets ?? 0
+    }
+
+    /** [lease-counts-crashes] */
+    #blameLostHolder(name: string): void {
+      const known = this.state.consumers.get(name)
+      if (known?.holder === undefined || !isOver(mesh.registry, known.holder)) return
+      const named = culprits.reportedArgs(keyOfConsumer(name), known.holder) // [culprit-ends-one-host]
+      const counted = known.blame ? known.blame.lost + 1 : 0
+      const lost = named === undefined ? counted : Math.max(RELAPSED_LOST, counted)
+      const blame = { lost, lostAt: clock.wall(), culprit: named ?? known.blame?.culprit }
+      this.state.consumers.set(name, { ...known, holder: undefined, blame })
+    }
+
+    #renew(name: string, entry: Entry): Lease {
+      const token = Math.max(entry.token + 1, Math.floor(clock.wall()) * TOKENS_PER_MS) // [token-only-rises]
+      this.state.consumers.set(name, { ...entry, token })
+      return { ...entry, token }
+    }
+  }

@@ -1,0 +1,186 @@
+// One peer's part in an erasure (mesh/registry/erasure.ts): it requests one, and purges its own files. The registry says
+// whether a purge is due, so a peer that was away or has crashed makes up for it.
+//
+// - [purge-after-drop] A peer purges its files only after it has dropped the logs that the erasure has retired.
+// - [purge-covers-retained] The purge removes all retained logs from before the erasure. None comes later [retain-before-drop].
+
+import { generationOf } from '../../../mesh/generation.ts'
+import type { PeerId } from '../../../mesh/ids.ts'
+import type { LogHardState } from '../../../mesh/log-types.ts'
+import { knownNames } from '../../../mesh/peer-names.ts'
+import {
+  deferredUntil,
+  TERMS_KEPT,
+  uncompactedShards,
+  unpurgedPeers,
+} from '../../../mesh/registry/erasure.ts'
+import type { Erasure } from '../../../mesh/registry/types.ts'
+import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
+import type { EraseOptions, EraseOutcome } from '../../api/node.ts'
+import { checkNames } from '../../api/option-names.ts'
+import { checkHost } from '../../driver/rights.ts'
+import type { HostModule } from '../../kernel/host/host-module.ts'
+import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
+import type { HostParts } from '../../kernel/host/residents.ts'
+import type { Kernel } from '../../kernel/kernel.ts'
+import type { Module } from '../../kernel/module.ts'
+import { Debounce, pollUntil } from '../../ports/timing.ts'
+import type { Past } from '../past/past.ts'
+import type { Queries } from '../queries/queries.ts'
+import { evacuate } from './evacuation.ts'
+import { Inspector } from './inspector.ts'
+import { eraseKeptData } from './kept-data.ts'
+
+interface EraserParts extends KernelParts {
+  /** Removes what built-in actors keep of the app's data from their states. Rejects like a call. */
+  readonly eraseKeptData: () => Promise<void>
+  readonly purgeRows: () => Promise<void>
+  /** Waits for the archiver for that long at most. Never rejects. */
+  readonly flushArchive: (timeoutMs: number) => Promise<void>
+}
+
+/** Enough to rewrite a few gigabytes. */
+const DEFAULT_WAIT_MS = 10 * 60_000
+/** The archiver may be behind by what the erasure has just rewritten. */
+const ARCHIVE_MS = 30_000
+/** Dropping a log takes a few syncs, and no event reports its end. */
+const LOOK_MS = 100
+/** The pause after a failed purge. Long, because a purge rewrites the whole store, and the disk may be full. */
+const RETRY_MS = 60_000
+/** A deferred purge looks at the clock this often, because that may be set. */
+const DEFERRED_MS = 10_000
+
+export class Eraser implements Module {
+  readonly #init: EraserParts
+  readonly #look: Debounce
+  readonly #retry: Debounce
+  readonly #deferred: Debounce
+  #isPurging = false
+  #stopped = false
+
+  constructor({ parts }: Kernel, past: Past, queries: Queries) {
+    const init: EraserParts = {
+      ...parts,
+      eraseKeptData: () => eraseKeptData(parts, queries),
+      purgeRows: () => queries.replicas.purge(),
+      flushArchive: (timeoutMs) => past.archiver.flushPatiently(timeoutMs),
+    }
+    this.#init = init
+    this.#look = new Debounce(init.clock, LOOK_MS, () => this.registryChanged())
+    this.#deferred = new Debounce(init.clock, DEFERRED_MS, () => this.registryChanged())
+    this.#retry = new Debounce(init.clock, RETRY_MS, () => this.#purgeEnded())
+  }
+
+  async erase(options: EraseOptions = {}): Promise<EraseOutcome> {
+    const { mesh, clock } = this.#init
+    checkHost(mesh, 'erasing')
+    checkNames(options, { waitMs: true, check: true, all: true }, 'options')
+    const { waitMs = DEFAULT_WAIT_MS, check, all } = options
+    if (!(waitMs >= 0)) throw new BadInputError(`waitMs is ${waitMs}: give 0 or more milliseconds`)
+    if (check) await mesh.catchUp()
+    else {
+      await this.#init.eraseKeptData()
+      const result = await mesh.command({ kind: 'erase', at: 0, answers: true, ...(all && { all: true }) })
+      if (!result.ok) throw new MeshUnavailableError(`the erasure has not begun: ${result.detail}`)
+    }
+    const isAway = (peer: PeerId): boolean =>
+      !mesh
+        .members()
+        .some((each) => each.peer === peer && each.liveness !== 'dead' && each.liveness !== 'left')
+    await pollUntil(
+      clock,
+      () =>
+        unpurgedPeers(mesh.registry!).every(
+          (peer) => isAway(peer) || this.#deferredUntil(peer) !== undefined,
+        ),
+      waitMs,
+      () => this.#stopped,
+    )
+    return this.#outcome()
+  }
+
+  host(parts: HostParts): HostModule {
+    const inspector = new Inspector({ ...parts, evacuate: (journal) => evacuate(parts, journal) })
+    return {
+      shardsChanged: () => inspector.look(),
+      close: () => inspector.stop(),
+      stop: () => inspector.stop(),
+    }
+  }
+
+  registryChanged(): void {
+    const { mesh } = this.#init
+    const { registry } = mesh
+    if (this.#isPurging || this.#stopped || !mesh.admitted || registry?.erasure.left === undefined) return
+    if (!unpurgedPeers(registry).includes(mesh.self)) return
+    const until = this.#deferredUntil(mesh.self)
+    if (until !== undefined) return this.#deferred.ask(Math.min(until - mesh.settledWall(), DEFERRED_MS))
+    const { erasure, journals } = registry
+    const term = mesh.pointer!.term
+    const old = mesh.logsOnDisk.filter((log) => isBefore(erasure, log) && !journals.has(log.key))
+    const isAboutToGo = ({ retired, class: logClass, ordinal }: LogHardState): boolean =>
+      retired === true || (logClass === 'registry' && generationOf(ordinal) === generationOf(term))
+    if (old.some(isAboutToGo))
+      this.#look.ask() // [purge-after-drop]
+    else void this.#purge(erasure, old.length > 0)
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#look.stop()
+    this.#retry.stop()
+    this.#deferred.stop()
+  }
+
+  #deferredUntil(peer: PeerId): number | undefined {
+    const { mesh } = this.#init
+    return deferredUntil(mesh.registry!.erasure, peer, mesh.settledWall(), mesh.settings.eraseEveryMs)
+  }
+
+  async #purge(erasure: Erasure, retains: boolean): Promise<void> {
+    const { mesh, store, inventories, logger, purgeRows, flushArchive } = this.#init
+    this.#isPurging = true
+    try {
+      await flushArchive(ARCHIVE_MS) // Otherwise each erasure would leave a gap there.
+      await mesh.retained.purge((log) => isBefore(erasure, log)) // [purge-covers-retained]
+      await store.purge()
+      await inventories.purge()
+      await purgeRows()
+      const result = await mesh.command({ kind: 'purged', round: erasure.round, retains })
+      if (!result.ok) throw new Error(result.detail)
+      this.#purgeEnded()
+    } catch (err) {
+      if (this.#stopped) return
+      logger.warn(
+        { err },
+        'erasing deleted data from the files of this peer failed. It is tried again in a minute',
+      )
+      this.#retry.ask()
+    }
+  }
+
+  #purgeEnded(): void {
+    this.#isPurging = false
+    this.registryChanged()
+  }
+
+  #outcome(): EraseOutcome {
+    const { mesh } = this.#init
+    const registry = mesh.registry!
+    const { at, left, purged } = registry.erasure
+    const nameOf = knownNames(mesh)
+    const named = (peer: PeerId) => ({ peerId: peer, name: nameOf(peer) })
+    const pending = unpurgedPeers(registry).map(named)
+    const retaining = purged.flatMap(({ peer, retains }) => (retains ? named(peer) : []))
+    const shards = uncompactedShards(registry).map(({ key }) => key)
+    const done = left === 0 && pending.length + retaining.length === 0
+    const [purgeAt] = pending.flatMap(({ peerId }) => this.#deferredUntil(peerId) ?? [])
+    return { at, done, ...(purgeAt !== undefined && { purgeAt }), pending, retaining, shards }
+  }
+}
+
+const isBefore = (
+  erasure: Erasure,
+  { class: logClass, ordinal }: Pick<LogHardState, 'class' | 'ordinal'>,
+): boolean =>
+  ordinal >= 0 && (logClass === 'registry' ? ordinal <= erasure.term - TERMS_KEPT : ordinal < erasure.ordinal)

@@ -1,0 +1,49 @@
+// Some built-in actors keep data of the app that no deletion removes. An erasure that a person requests begins by removing it from
+// their states, and then rewrites their earlier ones like those of deleted actors (ADR 0054).
+//
+// Say that a transaction with a key returns Ada's address, and that Ada is deleted an hour later. Its receipt keeps that result for
+// repeats. Nothing shows whose data a result has, because the function may have read it anywhere. So all results go.
+//
+// - [erasure-empties-receipts] A receipt keeps its key when it loses its result, so a repeat fails instead of running again.
+
+import { actorKey } from '../../../mesh/ids.ts'
+import { shardsOfType } from '../../../mesh/registry/migrations.ts'
+import { NotFoundError } from '../../api/errors.ts'
+import { makeTarget } from '../../kernel/call/target.ts'
+import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
+import { hasResult, type Receipt } from '../../kernel/transaction/app-transactions.ts'
+import { KV_TYPE, RECEIPTS_TYPE } from '../../kernel/type/reserved.ts'
+import { shardNames } from '../kv/limits.ts'
+import type { Queries } from '../queries/queries.ts'
+
+/** Enough to share blocks, and few enough to leave room for the app's calls. */
+const CALLS_AT_A_TIME = 64
+
+/** Rejects like a call. */
+export async function eraseKeptData({ mesh, client, types }: KernelParts, queries: Queries): Promise<void> {
+  const erase = (type: string, names: readonly string[]): Promise<unknown> =>
+    Promise.all(
+      names.map((name) =>
+        client
+          .call(makeTarget(type, name, types.find(type), []), 'erase', [], { mustExist: true })
+          .catch((error: unknown) => error instanceof NotFoundError || Promise.reject(error)),
+      ),
+    )
+  await mesh.catchUp()
+  await erase(
+    KV_TYPE,
+    shardNames.filter((name) => mesh.registry!.shards.has(actorKey(KV_TYPE, name))),
+  )
+  if (shardsOfType(mesh.registry!, RECEIPTS_TYPE).length === 0) return
+  const receipts = queries.reader(types.find(RECEIPTS_TYPE)!, undefined)
+  const names: string[] = []
+  for await (const { change } of receipts.pass({
+    follow: false,
+    flush: false,
+    signal: new AbortController().signal,
+  })) {
+    if (hasResult(change.state as Receipt['state'] | undefined)) names.push(change.name)
+    if (names.length === CALLS_AT_A_TIME) await erase(RECEIPTS_TYPE, names.splice(0))
+  }
+  await erase(RECEIPTS_TYPE, names)
+}

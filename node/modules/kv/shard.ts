@@ -1,0 +1,174 @@
+// One part of the key-value store: an ordinary actor, whose class every peer has.
+//
+// - [key-versions-never-repeat] The revision grows by one with every change, and becomes the version of the changed
+//   key. So a key never has the same version twice, even after it was deleted.
+// - [changes-since-revision] A watcher asks again from the last revision that it got, and learns of every key that has
+//   changed since. Deletions are remembered for a while. A watcher that asks from an earlier revision gets the names of
+//   all keys, and finds by itself which are gone.
+
+import { Actor } from '../../api/actor.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
+import { TooLargeError } from '../../api/errors.ts'
+import { BUILT_IN, KV_TYPE } from '../../kernel/type/reserved.ts'
+import { checkKey, KV_SHARD_BYTES, KV_SHARD_KEYS, KV_VALUE_BYTES, sizeOf } from './limits.ts'
+
+/** Remembered deletions, at some 500 bytes each. More than happen before a watcher asks again. */
+const MAX_GONE = 1024
+/** Size of the encoded values in one answer to a watcher, which asks again for the others. */
+const ANSWER_BYTES = 1024 * 1024
+
+/** The value is the user's encoded value in base64. Drafts and snapshots need not look into it. */
+export interface ShardEntry {
+  readonly value: string
+  readonly version: number
+}
+
+interface ShardState {
+  /** [key-versions-never-repeat] */
+  revision: number
+  /** Size of all keys and values. */
+  bytes: number
+  entries: Map<string, ShardEntry>
+  /** Deleted keys, oldest first, with their last versions. */
+  gone: Map<string, number>
+  /** Deletions up to this revision may be forgotten. */
+  forgotten: number
+}
+
+export type ShardPut =
+  | { readonly version: number }
+  /** Nothing was changed. */
+  | { readonly current: ShardEntry | undefined }
+  | { readonly full: string }
+
+/** One key, or all with a prefix. */
+export type ShardQuery = { readonly key: string } | { readonly prefix: string }
+
+export interface ShardChanges {
+  /** The revision from which to ask next time. */
+  readonly after: number
+  readonly entries: readonly (ShardEntry & { readonly key: string })[]
+  readonly gone: readonly (readonly [key: string, version: number])[]
+  /** [changes-since-revision]: the names of all keys. */
+  readonly keys: readonly string[] | undefined
+  /** The deletions that `keys` reveals happened at or before this revision. */
+  readonly revision: number
+}
+
+export class KvShard extends Actor<ShardState> {
+  static readonly actorName = KV_TYPE
+  static readonly [BUILT_IN] = true
+  static readonly options: ActorOptions = { readOnly: ['get', 'keys', 'changes'] }
+  override state: ShardState = {
+    revision: 0,
+    bytes: 0,
+    entries: new Map(),
+    gone: new Map(),
+    forgotten: 0,
+  }
+
+  get(key: string): ShardEntry | undefined {
+    return this.state.entries.get(key)
+  }
+
+  /** `expected`: undefined for any version, null if there must be no such key. */
+  put(key: string, value: string, expected?: number | null): ShardPut {
+    checkKey(key)
+    if (typeof value !== 'string' || sizeOf('', value) > KV_VALUE_BYTES)
+      throw new TooLargeError(`a value is at most ${KV_VALUE_BYTES} bytes`)
+    const { state } = this
+    const before = state.entries.get(key)
+    if (expected !== undefined && before?.version !== (expected ?? undefined))
+      return { current: copyOf(before) }
+    const bytes = state.bytes + sizeOf(key, value) - (before ? sizeOf(key, before.value) : 0)
+    const isNew = before === undefined
+    if (bytes > KV_SHARD_BYTES && bytes > state.bytes)
+      return { full: `it would have ${bytes} bytes, and its limit is ${KV_SHARD_BYTES}` }
+    if (isNew && state.entries.size >= KV_SHARD_KEYS)
+      return { full: `it has ${KV_SHARD_KEYS} keys, which is its limit` }
+    const version = ++state.revision // [key-versions-never-repeat]
+    state.bytes = bytes
+    state.entries.set(key, { value, version })
+    state.gone.delete(key)
+    return { version }
+  }
+
+  delete(key: string, ifVersion?: number): boolean {
+    const { state } = this
+    const before = state.entries.get(key)
+    if (before === undefined || (ifVersion !== undefined && before.version !== ifVersion)) return false
+    const version = ++state.revision // [key-versions-never-repeat]
+    state.bytes -= sizeOf(key, before.value)
+    state.entries.delete(key)
+    state.gone.set(key, version)
+    if (state.gone.size > MAX_GONE) {
+      const [oldest] = state.gone
+      state.forgotten = oldest![1]
+      state.gone.delete(oldest![0])
+    }
+    return true
+  }
+
+  /** For an erasure, because the name of a deleted key may be a person's address [changes-since-revision]. */
+  erase(): void {
+    const { state } = this
+    state.forgotten = Math.max(state.forgotten, ...state.gone.values())
+    state.gone.clear()
+  }
+
+  keys(prefix: string): readonly string[] {
+    return [...this.state.entries.keys()].filter((key) => key.startsWith(prefix))
+  }
+
+  /** For watches: the changes after that revision, or undefined while there are none. */
+  changes(query: ShardQuery, after: number): ShardChanges | undefined {
+    return changesIn(this.state, query, after)
+  }
+}
+
+function changesIn(state: ShardState, query: ShardQuery, asked: number): ShardChanges | undefined {
+  const { revision, forgotten } = state
+  // After an accepted data loss, the watcher's revision may not exist any more, so it starts over.
+  const after = asked > revision ? 0 : asked
+  const knowsAll = asked <= revision && after >= forgotten // [changes-since-revision]
+  if (knowsAll && after === revision) return undefined
+  const changed = entriesOf(state, query).filter(([, { version }]) => version > after)
+  const gone = knowsAll ? goneIn(state, query).filter(([, version]) => version > after) : []
+  if (knowsAll && changed.length === 0 && gone.length === 0) return undefined
+  const { entries, isAll } = page(changed)
+  return {
+    after: isAll ? revision : entries.at(-1)!.version,
+    entries,
+    gone,
+    keys: knowsAll ? undefined : entriesOf(state, query).map(([key]) => key),
+    revision,
+  }
+}
+
+function entriesOf({ entries }: ShardState, query: ShardQuery): (readonly [string, ShardEntry])[] {
+  if ('prefix' in query) return [...entries].filter(([key]) => key.startsWith(query.prefix))
+  const entry = entries.get(query.key)
+  return entry ? [[query.key, entry]] : []
+}
+
+function goneIn({ gone }: ShardState, query: ShardQuery): (readonly [string, number])[] {
+  if ('prefix' in query) return [...gone].filter(([key]) => key.startsWith(query.prefix))
+  const version = gone.get(query.key)
+  return version === undefined ? [] : [[query.key, version]]
+}
+
+/** The oldest changes, as many as fit into one answer. */
+function page(changed: readonly (readonly [string, ShardEntry])[]) {
+  const sorted = changed.toSorted(([, a], [, b]) => a.version - b.version)
+  const entries: (ShardEntry & { key: string })[] = []
+  let bytes = 0
+  for (const [key, { value, version }] of sorted) {
+    if (entries.length > 0 && bytes + sizeOf(key, value) > ANSWER_BYTES) break
+    bytes += sizeOf(key, value)
+    entries.push({ key, value, version })
+  }
+  return { entries, isAll: entries.length === sorted.length }
+}
+
+const copyOf = (entry: ShardEntry | undefined): ShardEntry | undefined =>
+  entry && { value: entry.value, version: entry.version }

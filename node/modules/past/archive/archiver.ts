@@ -1,0 +1,501 @@
+// One peer's part in the continuous backup (ADR 0076). Of the peers that have the option `archive`, the one with the lowest
+// ID is the archiver. Every two seconds it takes a watermark, uploads up to that (timeline-writer.ts), and tells the others
+// how far it has got. Nothing that a call needs waits for any of this.
+
+import type { Catalog, Span } from '../../../../checkpoint/archive/catalog.ts'
+import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
+import type { ObjectStore } from '../../../../checkpoint/archive/object-store.ts'
+import { BadObject } from '../../../../checkpoint/archive/parts.ts'
+import { idOf, Timelines } from '../../../../checkpoint/archive/timelines.ts'
+import { OtherFormat } from '../../../../checkpoint/format.ts'
+import { count, list, number, object, optional, text } from '../../../../checkpoint/shapes.ts'
+import { reasonOf } from '../../../../checkpoint/store/errors.ts'
+import { compareIds, type LogKey, type PeerId } from '../../../../mesh/ids.ts'
+import { majority } from '../../../../mesh/quorum.ts'
+import { roleIn } from '../../../../mesh/registry/access.ts'
+import { HOSTS, isAmong } from '../../../../mesh/registry/roles.ts'
+import type { PeerEntry, RegistryState } from '../../../../mesh/registry/types.ts'
+import {
+  type ArchiveGap,
+  type ArchiveStatus,
+  type ArchiveVerified,
+  DAY_MS,
+  type Lack,
+  type Progress,
+  retentionMsOf,
+} from '../../../api/archive.ts'
+import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
+import { outside } from '../../../api/running-call.ts'
+import { type MeshHandle, requestType } from '../../../driver/mesh-handle.ts'
+import { SUPERSEDED } from '../../../driver/quota.ts'
+import { checkHost, isHost } from '../../../driver/rights.ts'
+import { pollUntil, Signal, sleep, within } from '../../../ports/timing.ts'
+import type { ArchivedJournals } from '../history/journal-copies.ts'
+import type { PastParts } from '../parts.ts'
+import { checkNobodyHasKey } from './archive-key.ts'
+import { ArchiveReader, reachOf, userErrorOf } from './archive-reader.ts'
+import { RENEW_MS } from './lease.ts'
+import { Ownership } from './ownership.ts'
+import { ForeignArchive, Overtaken, TimelineWriter } from './timeline-writer.ts'
+import { verifyObjects } from './verification.ts'
+import { serveWatermarks, takeWatermark } from './watermark.ts'
+
+/** With a manifest and an object for each busy host, that is a request a second for one host, and less for each of several. */
+const ROUND_MS = 2000
+/** The pause after a round that could not end, because a host or the head was just changing. */
+const SOON_MS = 250
+/** The pause after finding an archive that this mesh must not write. Only a person changes that. */
+const REFUSED_MS = 60_000
+/** The least time between two timelines that follow damage. */
+const NEW_TIMELINE_MS = 10 * 60_000
+/** How long a peer that stops waits for its last changes to be uploaded. */
+const FLUSH_MS = 3000
+/** After rounds have been held up for so long, they pass silent writers and journals that are out of reach. Within FLUSH_MS. */
+const PASS_AFTER_MS = 1500
+/** The same for the last host of a mesh, whose disk may end with it. */
+const LAST_FLUSH_MS = 15_000
+const GAPS_TOLD = 10
+
+const status = object<ArchiveStatus>({
+  address: text(),
+  archiver: optional(text()),
+  timeline: optional(count),
+  manifest: optional(count),
+  oldest: optional(count),
+  newest: optional(count),
+  gaps: list(object<ArchiveGap>({ from: count, to: count, why: text() })),
+  bytes: count,
+  firstUpload: optional(number),
+  retentionDays: optional(number),
+  uncleaned: optional(text()),
+  lacks: optional(list(object<Lack>({ type: text(), wholeAt: optional(count) }))),
+  problem: optional(text()),
+})
+/** Tells a peer how far the archiver has got. The answer is the retention of its option in milliseconds, or 0. */
+const ARCHIVED = requestType('archived', status, count)
+
+interface Round {
+  /** These logs are uploaded again. */
+  readonly repair?: readonly LogKey[]
+  /** Replaces the retention of the archive. */
+  readonly retentionMs?: number
+}
+/** Asks for a round now. It is answered when that has ended. */
+const ARCHIVE_NOW = requestType(
+  'archiveNow',
+  object<Round>({ repair: optional(list(text())), retentionMs: optional(count) }),
+  status,
+)
+
+export interface ArchiveInit {
+  readonly objects: ObjectStore
+  readonly key?: Cipher | undefined
+  /** The least that this peer wants [retention-belongs-to-archive]. */
+  readonly retentionMs?: number | undefined
+}
+
+const isLive = ({ boots }: RegistryState, { boot }: PeerEntry): boolean => boots.get(boot)?.status === 'live'
+
+/** The live ones. Each is told how far the archiver has got. */
+export const hostsAndKeepers = (registry: RegistryState): readonly PeerEntry[] =>
+  [...registry.peers.values()].filter((each) => (each.canHost || each.canKeep) && isLive(registry, each))
+
+/** A peer that leaves goes on only if no other one can. One without a key comes last, because it would refuse. */
+export const archiverOf = (registry: RegistryState): PeerEntry | undefined =>
+  hostsAndKeepers(registry)
+    .filter((each) => each.canArchive)
+    .filter((each) => isAmong(roleIn(registry, each.peer), HOSTS))
+    .sort(
+      (a, b) =>
+        Number(!a.hasArchiveKey) - Number(!b.hasArchiveKey) ||
+        Number(a.leaving) - Number(b.leaving) ||
+        compareIds(a.peer, b.peer),
+    )[0]
+
+/** No other peer can change an actor, and the registry has the quorum that a last round needs. */
+function isLastHost({ registry, pointer, self }: MeshHandle): boolean {
+  const live = hostsAndKeepers(registry!)
+  const present = pointer!.replicas.filter(({ peer }) => live.some((each) => each.peer === peer))
+  return (
+    present.length >= majority(pointer!.replicas.length) &&
+    live.every(({ peer, canHost }) => peer === self || !canHost)
+  )
+}
+
+export class Archiver {
+  /** Undefined until an archiver has reported. It stays when there is none any more. */
+  status: ArchiveStatus | undefined
+  readonly #parts: PastParts
+  readonly #archive: ArchiveInit | undefined
+  readonly #wake: Signal
+  readonly #ownership: Ownership
+  #writer: TimelineWriter | undefined
+  /** {@link RegistryState.succeeds} when the writer was opened. */
+  #succeeds: string | undefined
+  /** The timeline in which a round has last met a bad object, and when. */
+  #damaged: { readonly timeline: number; readonly at: number } | undefined
+  #isRunning = false
+  #toldAt = Number.NEGATIVE_INFINITY
+  /** Since when each round has had to wait for a journal, or to pass one. */
+  #heldUpSince: number | undefined
+  #heardAt = Number.NEGATIVE_INFINITY
+  /** They wait for a round that begins after their request. */
+  #waiting: (() => void)[] = []
+  #repair: readonly LogKey[] | undefined
+  /** The retention that a command has set, until a round has taken it. */
+  #newRetentionMs: number | undefined
+  /** What the options of the other peers ask for. */
+  readonly #leastRetentionMs = new Map<PeerId, number>()
+
+  constructor(parts: PastParts, archive: ArchiveInit | undefined) {
+    const { mesh, clock } = parts
+    this.#parts = parts
+    this.#archive = archive
+    this.#wake = new Signal(clock)
+    this.#ownership = new Ownership({
+      ...parts,
+      objects: archive?.objects,
+      key: () => this.key(),
+      isArchiver: () => this.#isArchiver,
+      isArchiverWell: () => clock.now() - this.#heardAt < RENEW_MS && this.status?.problem === undefined,
+      hasLaterTimeline: () => this.#writer && this.#writer.later !== undefined,
+      gained: () => this.#wake.raise(),
+    })
+    serveWatermarks(parts)
+    mesh.answer(ARCHIVED, (told) => {
+      this.#hear(told)
+      return archive?.retentionMs ?? 0
+    })
+    mesh.answer(ARCHIVE_NOW, async ({ repair, retentionMs }) => {
+      if (!this.#isRunning) throw new Error('is not the archiver')
+      if (repair) this.#repair = [...(this.#repair ?? []), ...repair]
+      this.#newRetentionMs = retentionMs ?? this.#newRetentionMs
+      await new Promise<void>((resolve) => {
+        this.#waiting.push(resolve)
+        this.#wake.raise()
+      })
+      return this.status!
+    })
+  }
+
+  /** Whether this peer has the option. */
+  get isSet(): boolean {
+    return this.#archive !== undefined
+  }
+
+  /** {@link status}, or until the first report what this peer knows by itself. */
+  get shown(): ArchiveStatus | undefined {
+    const { registry, quota } = this.#parts.mesh
+    const [address, archiver] = [this.address, registry && archiverOf(registry)?.peer]
+    const known = this.status ?? (address ? { address, archiver, gaps: [], bytes: 0 } : undefined)
+    return known && quota.isSuperseded ? { ...known, problem: SUPERSEDED } : known
+  }
+
+  /** That of this peer's option, without credentials. */
+  get address(): string | undefined {
+    return this.#archive?.objects.address
+  }
+
+  /** That of this peer's archive, which is also the default for backups. Throws BadInputError [no-plain-copy-by-accident]. */
+  key(): Cipher | undefined {
+    const key = this.#archive?.key
+    if (key === undefined) checkNobodyHasKey(this.#parts.mesh.registry)
+    return key
+  }
+
+  registryChanged(): void {
+    this.#ownership.follow()
+    if (!this.#isRunning && this.#isArchiver) void outside(() => this.#run())
+  }
+
+  stop(): void {
+    this.#wake.raise()
+    this.#ownership.stop()
+    void this.#archive?.objects.close()
+  }
+
+  /**
+   * For a peer that returns to its mesh, before it runs any actor: the mesh may have got a successor meanwhile. Waits for
+   * the store for a few seconds at most, and never rejects.
+   */
+  async checkLease(): Promise<void> {
+    if (this.isSet) await within(this.#parts.clock, this.#ownership.renew(), FLUSH_MS, false).catch(() => {})
+  }
+
+  /**
+   * The {@link flush} of a peer whose actors have ended. The last host of a mesh then gives the lease back, so that a
+   * successor need neither wait nor pause. Never rejects.
+   */
+  async finish(): Promise<void> {
+    const { mesh, clock } = this.#parts
+    const isLast = (): boolean => this.#isArchiver && isLastHost(mesh)
+    if (!isLast()) return this.flush()
+    const stamp = mesh.stamps.pass()
+    const isUploaded = (): boolean => (this.#writer?.restorable.at(-1)?.to?.stamp ?? -1) >= stamp
+    const until = clock.now() + (this.status?.problem === undefined ? LAST_FLUSH_MS : FLUSH_MS)
+    for (;;) {
+      await this.#askForRound({}, until - clock.now()).catch(() => {})
+      if (isUploaded()) break
+      if (this.status?.timeline === undefined || !isLast() || clock.now() + SOON_MS >= until) return
+      await sleep(clock, SOON_MS)
+    }
+    if (isLast() && !mesh.quota.isSuperseded && this.#writer?.lacks.length === 0)
+      await within(clock, this.#ownership.release(), FLUSH_MS, undefined).catch(() => {})
+  }
+
+  /** Resolves when all that was answered so far is uploaded, or after a few seconds. Never rejects. */
+  async flush(): Promise<void> {
+    if (this.status?.problem === undefined) await this.#askForRound({}, FLUSH_MS).catch(() => {})
+  }
+
+  /** Like {@link flush}, but it tries again for that long while the archiver changes, or fails to add to its timeline. */
+  async flushPatiently(timeoutMs: number): Promise<void> {
+    const { clock, closed } = this.#parts
+    const until = clock.now() + timeoutMs
+    while (clock.now() < until && !closed()) {
+      const isAnswered = await this.#askForRound({}, until - clock.now()).then(
+        () => true,
+        () => false,
+      )
+      if (isAnswered && (this.status?.problem === undefined || this.status.timeline === undefined)) return
+      await sleep(clock, ROUND_MS)
+    }
+  }
+
+  /**
+   * The archive of this mesh, as of its last manifest: the present timeline, or the one that it wrote at that wall-clock time.
+   * Undefined if this peer lacks the option. Rejects like ArchiveReader.
+   */
+  async open(at = Number.POSITIVE_INFINITY): Promise<ArchiveReader | undefined> {
+    if (this.#archive === undefined) return undefined
+    const own = (await this.#timelines.all()).filter(
+      ({ meshId }) => meshId === this.#parts.mesh.registry?.meshId,
+    )
+    const present = own.find(({ number }) => number === this.status?.timeline) ?? own.at(-1)
+    const timeline = own.findLast((each) => each.number <= present!.number && each.at <= at) ?? present
+    return timeline && ArchiveReader.of(this.#timelines.storeOf(timeline), timeline)
+  }
+
+  /** For histories. Rejects with StoreUnavailable or BadObject. */
+  readonly journals: ArchivedJournals = async () => {
+    const reader = this.#writer ? new ArchiveReader(this.#writer.catalog) : await this.open()
+    return reader?.journals() ?? []
+  }
+
+  /** Reads the whole archive. The archiver uploads again what is damaged, as far as the mesh still uses it. */
+  async verify(onProgress?: (progress: Progress) => void): Promise<ArchiveVerified> {
+    const { objects } = this.#required('verifying the archive')
+    const { timeline, manifest } = this.status ?? {}
+    const { spoiled, ...verified } = await verifyObjects(objects, this.key(), {
+      onProgress,
+      timeline,
+      manifest,
+    }).catch((error: unknown) => Promise.reject(userErrorOf(objects.address, 'verified', error)))
+    if (verified.problems.length > 0) await this.#askForRound({ repair: spoiled }, FLUSH_MS).catch(() => {})
+    return verified
+  }
+
+  /** Lets this mesh begin a timeline after the newest one at its address. Rejects while another mesh renews the lease. */
+  async takeOver(): Promise<void> {
+    const { mesh, clock, closed } = this.#parts
+    const { objects } = this.#required('taking the archive over')
+    const acquire = async () => {
+      await this.#timelines.all() // [one-key-per-address]
+      await this.#ownership.acquire()
+      return (await this.#timelines.all()).at(-1)
+    }
+    const last = await acquire().catch((error: unknown) =>
+      Promise.reject(userErrorOf(objects.address, 'taken over', error)),
+    )
+    const isOwn =
+      last === undefined || (last.number === this.status?.timeline && last.meshId === mesh.registry?.meshId)
+    const result = isOwn ? undefined : await mesh.command({ kind: 'succeed', timeline: idOf(last) })
+    if (result?.ok === false) throw new BadInputError(`the archive was not taken over: ${result.detail}`)
+    await this.#ownership.renew().catch(() => {})
+    await this.#askForRound({}, FLUSH_MS).catch(() => {})
+    await pollUntil(clock, () => !mesh.quota.isSuperseded, 2 * RENEW_MS, closed)
+  }
+
+  /** The only way to shorten the retention [retention-belongs-to-archive]. */
+  async setRetention(days: number): Promise<void> {
+    const retentionMs = retentionMsOf(days)
+    checkHost(this.#parts.mesh, 'setting the retention')
+    const { registry } = this.#parts.mesh
+    if (!(registry && archiverOf(registry))) this.#required('setting the retention')
+    const failure = await this.#askForRound({ retentionMs }, FLUSH_MS).then(
+      () => this.status?.problem,
+      reasonOf,
+    )
+    const kept = this.status?.retentionDays
+    if (failure !== undefined || kept === undefined)
+      throw new MeshUnavailableError(
+        `the archive may not have the new retention (${failure ?? 'nobody writes it yet'}). Try again when "mesh archive" shows no problem`,
+      )
+    if (kept !== retentionMs / DAY_MS)
+      throw new BadInputError(
+        `the archive keeps ${kept} days, because a running peer asks for that (retentionDays, --archive-days). Start the peers with ${days} or without that option, and try again`,
+      )
+  }
+
+  #required(what: string): ArchiveInit {
+    checkHost(this.#parts.mesh, what)
+    if (this.#archive !== undefined) return this.#archive
+    throw new BadInputError(`${what} needs its address. Use a peer that has the option archive (--archive)`)
+  }
+
+  get #timelines(): Timelines {
+    return new Timelines(this.#archive!.objects, this.key())
+  }
+
+  get #isArchiver(): boolean {
+    const { mesh, closed } = this.#parts
+    return this.isSet && !closed() && mesh.admitted && archiverOf(mesh.registry!)?.boot === mesh.boot
+  }
+
+  async #askForRound(request: Round, timeoutMs: number): Promise<void> {
+    const { mesh } = this.#parts
+    const archiver = mesh.registry && archiverOf(mesh.registry)
+    if (archiver) this.#hear(await mesh.ask(archiver.peer, ARCHIVE_NOW, request, timeoutMs))
+  }
+
+  /** A new archiver that cannot read the archive knows less than the one before it. */
+  #hear(told: ArchiveStatus): void {
+    const known = told.timeline === undefined && told.address === this.status?.address ? this.status : told
+    this.status = { ...known, archiver: told.archiver, problem: told.problem }
+    this.#heardAt = this.#parts.clock.now()
+  }
+
+  async #run(): Promise<void> {
+    const { clock } = this.#parts
+    this.#isRunning = true
+    let waiting: (() => void)[] = []
+    for (let attempt = 1; this.#isArchiver; ) {
+      const since = clock.now()
+      waiting = [...waiting, ...this.#waiting.splice(0)]
+      const outcome = await this.#round(attempt)
+      if (!this.#parts.closed()) this.#ownership.follow()
+      attempt = outcome === 'again' ? attempt + 1 : 1
+      const isSoon = outcome === 'again' && attempt * SOON_MS <= ROUND_MS
+      if (!isSoon) for (const answer of waiting.splice(0)) answer()
+      const pauseMs = isSoon ? SOON_MS : outcome === 'refused' ? REFUSED_MS : ROUND_MS
+      if (this.#waiting.length === 0 && this.#isArchiver)
+        await this.#wake.wait(Math.max(0, since + pauseMs - clock.now()))
+    }
+    for (const answer of [...waiting, ...this.#waiting.splice(0)]) answer()
+    this.#writer = this.#heldUpSince = this.#newRetentionMs = undefined
+    this.#isRunning = false
+  }
+
+  /** `attempt`: 1, unless the rounds before it have ended with `again`. */
+  async #round(attempt: number): Promise<'done' | 'again' | 'refused'> {
+    // A deployment fails a round or two, which is nobody's problem.
+    const lasting = (problem: string): string | undefined =>
+      attempt * SOON_MS > ROUND_MS ? problem : this.status?.problem
+    const now = this.#parts.clock.now()
+    this.#heldUpSince ??= now
+    const mayPass = now - this.#heldUpSince >= PASS_AFTER_MS
+    try {
+      const writer = await this.#openWriter()
+      const watermark = await takeWatermark(this.#parts, mayPass)
+      if (this.#repair) writer.repair(this.#repair)
+      const { retentionMs: own = 0 } = this.#archive!
+      const wanted = hostsAndKeepers(this.#parts.mesh.registry!).map(
+        ({ peer }) => this.#leastRetentionMs.get(peer) ?? 0,
+      )
+      writer.retentionMs = Math.max(this.#newRetentionMs ?? writer.retentionMs, own, ...wanted)
+      this.#repair = this.#newRetentionMs = undefined
+      const hasPassed = await writer.advance(watermark, mayPass)
+      const { awaited, unanswered } = watermark
+      if (!hasPassed && awaited === undefined && unanswered.size === 0) this.#heldUpSince = undefined
+      this.#tell(
+        awaited && lasting(`it waits for the journal of ${awaited}, which neither answers nor is recovered`),
+      )
+      return awaited === undefined && writer.restorable.at(-1)?.to ? 'done' : 'again'
+    } catch (error) {
+      // [damage-ends-timeline]. A store that spoils every upload must not get all the data again and again.
+      if (error instanceof BadObject && this.#writer) {
+        const isRepeated = now - (this.#damaged?.at ?? Number.NEGATIVE_INFINITY) < NEW_TIMELINE_MS
+        if (!isRepeated) {
+          this.#damaged = { timeline: this.#writer.timeline.number, at: now }
+          this.#writer = undefined
+          return this.#round(attempt)
+        }
+      }
+      const isForeign = error instanceof ForeignArchive || error instanceof OtherFormat
+      const isRefused = isForeign || error instanceof BadObject
+      if (isRefused || error instanceof Overtaken) this.#writer = undefined
+      if (isForeign) this.status = undefined
+      const isPassing = error instanceof Overtaken || error instanceof MeshUnavailableError
+      this.#tell(isPassing ? lasting(reasonOf(error)) : problemOf(error))
+      return isRefused ? 'refused' : isPassing ? 'again' : 'done'
+    }
+  }
+
+  async #openWriter(): Promise<TimelineWriter> {
+    const { mesh, clock } = this.#parts
+    const { succeeds } = mesh.registry!
+    if (this.#writer && succeeds === this.#succeeds) return this.#writer
+    this.#writer = undefined
+    this.#succeeds = succeeds
+    const goOn = (): void => {
+      if (!this.#isArchiver) throw new Overtaken()
+      if (clock.now() - this.#toldAt > 2 * ROUND_MS) this.#tell(undefined)
+    }
+    const { retentionDays } = this.status ?? {}
+    const retentionMs = retentionDays ? retentionMsOf(retentionDays) : this.#archive!.retentionMs
+    this.#writer = await TimelineWriter.open({
+      ...this.#parts,
+      timelines: this.#timelines,
+      retentionMs,
+      damaged: this.#damaged?.timeline,
+      goOn,
+      renewLease: () => this.#ownership.renew(),
+    })
+    return this.#writer
+  }
+
+  #tell(problem: string | undefined): void {
+    const { mesh, clock, closed } = this.#parts
+    if (closed()) return
+    const writer = this.#writer
+    const known = writer && { ...toldOf(writer.catalog, writer.restorable), timeline: writer.timeline.number }
+    this.#hear({
+      address: this.#archive!.objects.address,
+      archiver: mesh.self,
+      gaps: [],
+      bytes: 0,
+      ...known,
+      ...(known && known.newest === undefined && { firstUpload: writer.progress }),
+      uncleaned: writer?.uncleaned,
+      ...(writer?.lacks.length && { lacks: writer.lacks }),
+      problem,
+    })
+    this.#toldAt = clock.now()
+    const others = hostsAndKeepers(mesh.registry!).filter(({ peer }) => peer !== mesh.self)
+    for (const { peer } of others)
+      mesh.ask(peer, ARCHIVED, this.status!, ROUND_MS).then(
+        (leastMs) => this.#leastRetentionMs.set(peer, isHost(mesh, peer) ? leastMs : 0),
+        () => {}, // The next round tells it again.
+      )
+  }
+}
+
+function toldOf(catalog: Catalog, spans: readonly Span[]) {
+  const reach = reachOf(catalog, spans)
+  const { retentionMs } = catalog.summary ?? {}
+  return {
+    ...reach,
+    gaps: reach.gaps.slice(-GAPS_TOLD),
+    manifest: catalog.newest,
+    retentionDays: retentionMs && retentionMs / DAY_MS,
+  }
+}
+
+function problemOf(error: unknown): string {
+  if (error instanceof OtherFormat)
+    return `${error.message}, so this mesh writes nothing there. ${error.advice}`
+  if (!(error instanceof BadObject)) return reasonOf(error)
+  return error.mismatch
+    ? `${error.message}. An address has one key or none: give the peers the one that it was begun with, or give the mesh another address`
+    : `${error.message}, in a timeline that has just replaced a damaged one. Another one begins in ten minutes. Check the store, or give the mesh another address`
+}

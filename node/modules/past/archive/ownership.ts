@@ -1,0 +1,155 @@
+// How a running mesh keeps the lease of its archive (lease.ts), and what it does when it has lost it. The only server of
+// a shop is frozen for a minute, and the platform starts another one, which restores the archive. When the first one
+// wakes up, each order that it takes is missing from the mesh that lives on.
+//
+// - [superseded-mesh-takes-no-writes] A mesh that has owned its archive, and finds another owner, refuses changes. The
+//   registry records that, so it holds on all hosts, and after a restart while the store is away.
+// - [only-a-successor-supersedes] A store that does not answer stops no call. Nor does a foreign archive stop a mesh that has
+//   never owned it, such as a copy for staging.
+// - [newest-timeline-regains-lease] A mesh takes a vacant lease by itself only if no other mesh has begun a timeline since
+//   its own. So a founder that has failed leaves no trace, and a mesh that has had a successor needs a person.
+
+import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
+import type { ObjectStore } from '../../../../checkpoint/archive/object-store.ts'
+import { lastKnownOf, mayFollow, Timelines } from '../../../../checkpoint/archive/timelines.ts'
+import { outside } from '../../../api/running-call.ts'
+import { Signal, within } from '../../../ports/timing.ts'
+import type { PastParts } from '../parts.ts'
+import { holderOf, Lease, RENEW_MS } from './lease.ts'
+
+export interface OwnershipInit extends Pick<PastParts, 'mesh' | 'clock' | 'closed'> {
+  readonly objects: ObjectStore | undefined
+  /** Throws if this peer lacks the key that others have. */
+  key(): Cipher | undefined
+  isArchiver(): boolean
+  /** Whether the archiver has lately reported that all is well. If not, the other peers renew the lease, too. */
+  isArchiverWell(): boolean
+  /** Whether a later timeline follows the one that this peer writes. Undefined if it writes none. */
+  hasLaterTimeline(): boolean | undefined
+  /** This mesh has got the lease, which it did not have before. */
+  gained(): void
+}
+
+export class Ownership {
+  readonly #init: OwnershipInit
+  readonly #ended: Signal
+  #lease: Lease | undefined
+  /** What this peer has found last. `foreign`: another mesh has the lease, and this one has never had it. */
+  #standing: 'unknown' | 'owner' | 'foreign' | 'superseded' | 'released' = 'unknown'
+  #last: Promise<unknown> = Promise.resolve()
+  #isRunning = false
+  #isRecording = false
+
+  constructor(init: OwnershipInit) {
+    this.#init = init
+    this.#ended = new Signal(init.clock)
+  }
+
+  /** To be called when the registry has changed, and after each round. */
+  follow(): void {
+    const { mesh, objects, isArchiver, hasLaterTimeline } = this.#init
+    const { isSuperseded = false, peers } = mesh.registry ?? {}
+    const isFound = this.#standing === 'superseded' || hasLaterTimeline() === true
+    // Without any archive, a mesh is nobody's rival.
+    const hasArchive = isSuperseded && peers!.values().some(({ canArchive }) => canArchive)
+    mesh.quota.supersede(isFound || hasArchive) // [superseded-mesh-takes-no-writes]
+    if (objects && mesh.admitted && !this.#isRunning) void outside(() => this.#run())
+    const isRegained = this.#standing === 'owner' && hasLaterTimeline() === false
+    if (this.#isRecording || !(isSuperseded ? isRegained : isFound) || !isArchiver()) return
+    this.#isRecording = true
+    const recorded = (): void => {
+      this.#isRecording = false
+    }
+    mesh.command({ kind: 'superseded', isSuperseded: isFound }).then(recorded, recorded)
+  }
+
+  stop(): void {
+    this.#ended.raise()
+  }
+
+  /** Renews the lease, or finds out why not. Resolves with whether this mesh has it. Rejects like `Timelines.all`. */
+  renew(): Promise<boolean> {
+    return this.#inTurn(async (lease, meshId) => {
+      const before = this.#standing
+      // A rescued copy has the same ID, so a lease that is renewed from here would never pass to it.
+      if (before === 'released' || this.#init.hasLaterTimeline()) return false
+      const isRenewed = await lease.writeIf(() => this.#isOwn(lease.seen?.holder), meshId)
+      this.#standing = isRenewed ? 'owner' : await this.#contend(lease, meshId)
+      this.follow()
+      if (this.#standing === 'owner' && before !== 'owner' && before !== 'unknown') this.#init.gained()
+      return this.#standing === 'owner'
+    })
+  }
+
+  /** Takes the lease because a person says so. Rejects with MESH_UNAVAILABLE if its holder lives. */
+  acquire(): Promise<void> {
+    return this.#inTurn((lease, meshId) => lease.acquire(meshId))
+  }
+
+  /** Gives the lease back for good. The archive must have every change of the mesh, and no further one may follow. */
+  release(): Promise<void> {
+    return this.#inTurn(async (lease, meshId) => {
+      this.#standing = 'released'
+      await lease.look()
+      await lease.writeIf(() => this.#isOwn(lease.seen?.holder), meshId, { isFree: true, isComplete: true })
+    })
+  }
+
+  async #contend(lease: Lease, meshId: string): Promise<'owner' | 'foreign' | 'superseded'> {
+    const { mesh, objects, key, isArchiver } = this.#init
+    // The lease comes first: a holder begins its timeline before it gives the lease back.
+    await lease.look()
+    const all = await new Timelines(objects!, key()).all() // [one-key-per-address]
+    const { seen } = lease
+    // Objects that cannot be read show no successor. But a damaged timeline may be that of the holder of a sound lease.
+    const last = seen ? all.at(-1) : lastKnownOf(all)
+    const mayBegin = all.length === 0 || (seen === undefined && mayFollow(all, mesh.registry?.succeeds))
+    const isNext = last?.meshId === meshId || (mayBegin && isArchiver()) // [newest-timeline-regains-lease]
+    const mayTake = (): boolean =>
+      this.#isOwn(lease.seen?.holder) || (isNext && lease.seen === seen && (lease.isVacant || !seen))
+    if (await lease.writeIf(mayTake, meshId)) return 'owner'
+    const wasOwner =
+      all.some((each) => each.meshId === meshId) || lease.seen?.formers.some((each) => this.#isOwn(each))
+    return wasOwner ? 'superseded' : 'foreign' // [only-a-successor-supersedes]
+  }
+
+  /** A founder holds the lease under its own ID. */
+  #isOwn(holder: string | undefined): boolean {
+    const { pointer, self, registry } = this.#init.mesh
+    return [pointer!.meshId, self, ...(registry?.peers.keys() ?? [])].some((id) => holderOf(id) === holder)
+  }
+
+  #inTurn<Result>(work: (lease: Lease, meshId: string) => Promise<Result>): Promise<Result> {
+    const { mesh, objects, key, clock } = this.#init
+    const done = this.#last.then(() => {
+      const cipher = key()
+      this.#lease ??= new Lease(objects!, cipher, clock)
+      return work(this.#lease, mesh.pointer!.meshId)
+    })
+    this.#last = done.catch(() => {})
+    return done
+  }
+
+  /** Apart from the rounds, of which one can take an hour. */
+  async #run(): Promise<void> {
+    const { mesh, closed, isArchiver, isArchiverWell } = this.#init
+    this.#isRunning = true
+    for (await this.#ended.wait(RENEW_MS); !closed(); await this.#ended.wait(RENEW_MS)) {
+      const standsIn = !isArchiverWell() && !mesh.registry?.isSuperseded
+      // The rounds report a store that fails.
+      if (isArchiver() || standsIn || this.#standing === 'superseded')
+        await this.#renewInTime().catch(() => {})
+      if (closed()) return
+    }
+  }
+
+  /** A request that hangs is given up only when the lease has expired. So a second renewal passes a slow one. */
+  async #renewInTime(): Promise<void> {
+    const { mesh, objects, key, clock, closed } = this.#init
+    const renewal = this.renew()
+    if ((await within(clock, renewal, 2 * RENEW_MS, undefined)) !== undefined || closed()) return
+    const lease = new Lease(objects!, key(), clock)
+    const isHeld = (): boolean => this.#standing === 'owner' && this.#isOwn(lease.seen?.holder)
+    await Promise.allSettled([renewal, lease.look().then(() => lease.writeIf(isHeld, mesh.pointer!.meshId))])
+  }
+}

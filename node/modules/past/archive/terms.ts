@@ -1,0 +1,161 @@
+// The past of the registry. Each term has a log that begins with a snapshot, and the pointer says how much of each earlier
+// log counts. Replaying one gives the table as it was at any stamp.
+
+import { Allowance, TOO_LARGE } from '../../../../checkpoint/archive/allowance.ts'
+import { StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts'
+import { BadObject } from '../../../../checkpoint/archive/parts.ts'
+import { decode, encode } from '../../../../checkpoint/records/codec.ts'
+import { generationOf } from '../../../../mesh/generation.ts'
+import type { LogKey } from '../../../../mesh/ids.ts'
+import { markOf } from '../../../../mesh/lineage.ts'
+import type { Ancestor } from '../../../../mesh/log-types.ts'
+import { applyIssued } from '../../../../mesh/registry/apply.ts'
+import { BlockReader } from '../../../../mesh/registry/blocks.ts'
+import type { RegistryTable } from '../../../../mesh/registry/state.ts'
+import type { JournalEntry } from '../../../../mesh/registry/types.ts'
+import { MeshUnavailableError } from '../../../api/errors.ts'
+import type { PastParts } from '../parts.ts'
+
+const CATCH_UP_MS = 3000
+
+/** Blocks in their order, some at a time. They end early if the rest is gone. */
+export type Blocks = AsyncIterable<readonly Uint8Array[]>
+
+/** The committed part of one log of the registry. */
+export interface Term {
+  /** The beginning of its key, which is all that a lineage has. */
+  readonly mark: LogKey
+  readonly length: number
+  blocks(from: number): Blocks
+}
+
+type Sources = Pick<PastParts, 'mesh' | 'reader' | 'pastLogs'>
+
+/** Committed blocks of any log that the mesh has or retains. Rejects with MESH_UNAVAILABLE if a peer that may have them is out of reach. */
+export async function* blocksOf(
+  { mesh, reader, pastLogs }: Sources,
+  log: LogKey,
+  from: number,
+  to: number,
+): Blocks {
+  const isLive = (): boolean => mesh.registry?.journals.has(log) === true
+  for (let next = from; next < to; ) {
+    const live =
+      isLive() &&
+      (await reader.scan(log, next, to).catch((error) => (isLive() ? Promise.reject(error) : false)))
+    const blocks = live || (await pastLogs.scan(log, next, to).catch(asUnavailable))
+    if (blocks.length === 0) return
+    next += blocks.length
+    yield blocks
+  }
+}
+
+const asUnavailable = (cause: unknown): Promise<never> =>
+  Promise.reject(
+    cause instanceof StoreUnavailable ? new MeshUnavailableError(cause.message, { cause }) : cause,
+  )
+
+/** All terms of the mesh, as this peer knew them when the object was made. */
+export class Terms {
+  /** That of the newest term, which is the number of its ancestors. */
+  readonly depth: number
+  readonly generation: number
+  readonly #sources: Sources
+  readonly #ancestors: readonly Ancestor[]
+  readonly #newest: Term
+
+  constructor(sources: Sources) {
+    const { pointer, ancestors, registryBlocks } = sources.mesh
+    const { length } = registryBlocks
+    if (pointer === undefined || length === 0) throw new MeshUnavailableError('the mesh is changing its head')
+    this.depth = pointer.lineage.depth
+    this.generation = generationOf(pointer.term)
+    this.#sources = sources
+    this.#ancestors = ancestors
+    this.#newest = {
+      mark: markOf(pointer.key) as LogKey,
+      length,
+      async *blocks(from) {
+        yield registryBlocks.slice(from, length)
+      },
+    }
+  }
+
+  /** Undefined beyond the newest one. */
+  at(depth: number): Term | undefined {
+    if (depth >= this.depth) return depth === this.depth ? this.#newest : undefined
+    const [mark, length] = this.#ancestors[depth] as readonly [LogKey, number]
+    return { mark, length, blocks: (from) => blocksOf(this.#sources, mark, from, length) }
+  }
+
+  *newestFirst(): Iterable<Term> {
+    for (let depth = this.depth; depth >= 0; depth--) yield this.at(depth)!
+  }
+}
+
+/** The terms with every command that was committed before the call. Rejects with MESH_UNAVAILABLE. */
+export async function presentTerms(sources: Sources): Promise<Terms> {
+  await sources.mesh.catchUp(CATCH_UP_MS)
+  return new Terms(sources)
+}
+
+/** What a block has done to journals. */
+interface Replayed {
+  /** As they were before. */
+  readonly retired: readonly JournalEntry[]
+  /** It has ended one with an accepted loss. */
+  readonly hasLoss: boolean
+}
+const NOTHING: Replayed = { retired: [], hasLoss: false }
+
+/** Replays one log of the registry, up to a stamp. */
+export class RegistryReplay {
+  /** Undefined until the snapshot is complete. */
+  table: RegistryTable | undefined
+  /** The stamp of the snapshot. */
+  begunAt = 0
+  /** The number of blocks that were added. */
+  length = 0
+  /** It has met a command, or a snapshot, beyond its stamp. */
+  isOver = false
+  readonly #upTo: number
+  /** The parts of the snapshot are kept until the last one has come. */
+  readonly #forSnapshot = new Allowance()
+  readonly #reader = new BlockReader({ encode, decode: (bytes) => this.#decode(bytes) })
+
+  constructor(upTo = Number.POSITIVE_INFINITY) {
+    this.#upTo = upTo
+  }
+
+  /** The blocks may come from an archive without a key [bound-before-unpacking]. */
+  #decode(bytes: Uint8Array): unknown {
+    if ((this.table ? new Allowance() : this.#forSnapshot).spend(bytes)) return decode(bytes)
+    throw new BadObject('logs/', `has a block of the registry that ${TOO_LARGE}`)
+  }
+
+  add(block: Uint8Array): Replayed {
+    if (this.isOver) return NOTHING
+    const read = this.#reader.next(block)
+    this.length++
+    if (read === undefined) return NOTHING
+    if ('table' in read) {
+      this.table = read.table
+      this.begunAt = read.table.stamp
+      this.isOver = this.begunAt > this.#upTo
+      return NOTHING
+    }
+    const table = this.table!
+    let hasLoss = false
+    const retired = read.commands.flatMap((issued) => {
+      this.isOver ||= (issued.stamp ?? 0) > this.#upTo
+      if (this.isOver) return []
+      const { command } = issued
+      const named =
+        command.kind === 'retire' ? command.journals.flatMap((key) => table.journals.get(key) ?? []) : []
+      applyIssued(table, issued)
+      hasLoss ||= command.kind === 'recover' && Object.values(command.journals).some(({ loss }) => loss)
+      return named.filter(({ key }) => !table.journals.has(key))
+    })
+    return { retired, hasLoss }
+  }
+}

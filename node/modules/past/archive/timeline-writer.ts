@@ -1,0 +1,627 @@
+// Brings the timeline of a mesh up to a watermark, again and again. One round, after a roll and a quiet moment:
+//
+//     replays the registry from where the catalog ends    open B, close A at 912 blocks, retire A
+//     uploads what the catalog lacks                       A from block 880 on, with its inventory; B up to block 35; the commands
+//     writes a manifest                                    "any stamp up to the watermark can be restored"
+//
+// A round after an outage of hours is the same, only longer, and finds the retired logs among the retained ones. So does the
+// first round of another peer, because all that has to be known is in the catalog.
+//
+// - [span-needs-all-logs] A span of restorable moments grows only after each log is uploaded that the registry has had
+//   since. If one is gone, the span ends, and the next one begins where that log is not needed any more.
+//   An accepted loss ends it, too: the journal has become shorter than earlier moments need it.
+//   A journal that is only out of reach does not. Its entry says up to where it is whole [moment-names-lacks], until the rest
+//   is uploaded. Then the moments in between are whole, too.
+// - [position-follows-uploads] The catalog's position passes the retirement of a journal only when that is uploaded, or known to be
+//   gone. Otherwise the next archiver would never hear of it.
+// - [timeline-follows-lineage] A mesh that lacks something which its timeline has comes from an old copy of its disks. It
+//   writes nothing, because that would mix two histories. A rescued mesh begins a new timeline, because its origin may still run.
+// - [damage-ends-timeline] A timeline whose marker is damaged, or which cannot grow without an object that is, is followed by a
+//   new one with all that the mesh has. Nothing is written over the damage, because a person may still mend it.
+// - [writer-ends-with-boot] Other peers have archived while this one was taken for dead. They may have removed the manifest
+//   with its next number as too old, so the conditional put would not tell.
+// - [strays-expire] An upload that was cut short leaves objects without a manifest. Usually the next replay comes across
+//   their log. If the registry of that time is gone, they are listed as retired logs, or they would keep erased data for ever.
+// - [horizon-before-removal] A log is removed only after a manifest has given up the moments that need it.
+// - [cleaning-stops-no-upload] No round waits for a removal. A bucket may refuse them for months, or let them hang.
+// - [retention-belongs-to-archive] Each manifest has the retention, and a new timeline inherits it. The option of a peer can
+//   only lengthen it. Otherwise one host that starts without its settings would delete weeks of history.
+
+import {
+  type ArchivedLog,
+  Catalog,
+  manifestsIn,
+  newestSummaryIn,
+  type Position,
+  type Span,
+  type Summary,
+} from '../../../../checkpoint/archive/catalog.ts'
+import { inParallel } from '../../../../checkpoint/archive/in-parallel.ts'
+import { BadObject } from '../../../../checkpoint/archive/parts.ts'
+import {
+  CHUNK_BYTES,
+  emptyLog,
+  type LogEntry,
+  LogUpload,
+  logsIn,
+  pathOf,
+  StoredLog,
+} from '../../../../checkpoint/archive/stored-log.ts'
+import {
+  lastKnownOf,
+  mayFollow,
+  type Timeline,
+  type Timelines,
+} from '../../../../checkpoint/archive/timelines.ts'
+import { reasonOf } from '../../../../checkpoint/store/errors.ts'
+import type { BootId, LogKey } from '../../../../mesh/ids.ts'
+import { stampAt } from '../../../../mesh/registry/stamps.ts'
+import type { JournalEntry } from '../../../../mesh/registry/types.ts'
+import { type Lack, RETENTION_DAYS, retentionMsOf } from '../../../api/archive.ts'
+import { MeshUnavailableError } from '../../../api/errors.ts'
+import { SegmentUnreachable } from '../../../kernel/storage/read/journal-reader.ts'
+import type { PastParts } from '../parts.ts'
+import { isShort } from './archive-reader.ts'
+import { endedWithLoss, lacksIn, type Short } from './moment.ts'
+import { type Blocks, blocksOf, presentTerms, RegistryReplay, type Term, type Terms } from './terms.ts'
+import { liveReplicasOf, type MeshWatermark } from './watermark.ts'
+
+/** Enough for the journals of a usual mesh, and to fill a link with a long round trip. Each holds a chunk in memory. */
+const UPLOADS_AT_ONCE = 4
+/** A long round commits after this much, so that a restart does not repeat it all. */
+const COMMIT_BYTES = 64 * 1024 * 1024
+/** While it writes, it makes sure this often that nobody has emptied or exchanged the store, or begun a later timeline. */
+const CHECK_MS = 60_000
+/** Logs expire in batches. */
+const EXPIRY_MS = 10 * 60_000
+
+const NOT_RETAINED = 'logs were retired before they could be uploaded, and no host had retained them'
+const LOSS_ACCEPTED =
+  'changes were lost with their disks before they could be uploaded, and the loss was accepted'
+
+/** The address has the archive of another mesh, or of another history of this one. The message says what to do. */
+export class ForeignArchive extends Error {
+  override name = 'ForeignArchive'
+  constructor(whose: string) {
+    super(
+      `it has the archive of ${whose}, so this mesh writes nothing there. To get that data back, stop this mesh and run "mesh restore". If this is a copy, give it another address or none. If this one is to replace the other for good, run "mesh archive take-over"`,
+    )
+  }
+}
+const ANOTHER_HISTORY = 'a newer state of this mesh than its disks have'
+
+/** Another peer has written the next manifest, so this writer is out of date. */
+export class Overtaken extends Error {
+  override name = 'Overtaken'
+}
+
+/** What a round wants the archive to have of one log. */
+interface Wanted extends Pick<ArchivedLog, 'key' | 'class' | 'ordinal' | 'begunAt'> {
+  readonly length: number
+  readonly hasEnded: boolean
+  blocks(from: number, to: number): Blocks
+  /** The stamp from which the mesh did without it. */
+  readonly unneededAt?: number | undefined
+  /** As the registry has it, or had it last. */
+  readonly journal?: JournalEntry
+}
+
+export interface TimelineWriterInit extends PastParts {
+  readonly timelines: Timelines
+  /** For an archive whose manifests do not say. */
+  readonly retentionMs: number | undefined
+  /** The number of a timeline in which an earlier writer has met a bad object. */
+  readonly damaged: number | undefined
+  /** A long round has made progress. Throws if this peer is not the archiver any more. */
+  readonly goOn: () => void
+  /** Resolves with whether this mesh has the lease of the archive. */
+  readonly renewLease: () => Promise<boolean>
+}
+
+export class TimelineWriter {
+  readonly timeline: Timeline
+  readonly catalog: Catalog
+  /** Those of the last round that has ended. At rest, they grow without a manifest. */
+  restorable: readonly Span[]
+  /** The number of a timeline that another mesh has begun since. What this writer adds is only for a person to salvage. */
+  readonly later: number | undefined
+  /** As the next manifest will say [retention-belongs-to-archive]. */
+  retentionMs: number
+  /** Why the last cleaning has left something. */
+  uncleaned: string | undefined
+  /** What the newest of those moments lacks. */
+  lacks: readonly Lack[] = []
+  readonly #init: TimelineWriterInit
+  readonly #boot: BootId
+  /** As the next manifest will say. */
+  #spans: readonly Span[]
+  #position: Position
+  #replay = new RegistryReplay()
+  #depth: number
+  /** No moment before the next complete snapshot, or the end of the replay, can be restored. */
+  #breakUpTo: 'snapshot' | 'end' | undefined
+  #mayHaveStrays = false
+  /** The logs that the replay has passed since the position. */
+  readonly #passed = new Map<LogKey, Wanted>()
+  /** Uploaded, but in no manifest yet. */
+  readonly #changed = new Map<LogKey, ArchivedLog>()
+  readonly #uploads = new Map<LogKey, LogUpload>()
+  /** Logs whose objects are damaged, and which are uploaded again if the mesh still uses them. */
+  readonly #spoiled = new Set<LogKey>()
+  /** The next manifest replaces all earlier ones, some of which may be damaged. */
+  #isRepairing = false
+  /** What the last round has wanted. */
+  #wanted: readonly Wanted[] = []
+  #uncommittedBytes = 0
+  #committing: Promise<unknown> = Promise.resolve()
+  #checkedAt: number
+  #expiredAt = Number.NEGATIVE_INFINITY
+  #isCleaning = false
+  /** The manifests below this number wait for their removal. */
+  #firstNeeded: number | undefined
+  /** Logs whose objects are gone, and which the next manifest drops. */
+  readonly #removed = new Set<LogKey>()
+  /** The timelines at this address, as far as they are not known to be removed. */
+  #all: readonly Timeline[]
+
+  /** Rejects with ForeignArchive [own-timeline-only], Overtaken, OtherFormat, BadObject or StoreUnavailable. */
+  static async open(given: TimelineWriterInit): Promise<TimelineWriter> {
+    const { mesh, clock, timelines } = given
+    const { meshId, succeeds } = mesh.registry!
+    const all = await timelines.all()
+    const init = { ...given, retentionMs: (await retentionIn(timelines, all)) ?? given.retentionMs }
+    const last = lastKnownOf(all)
+    const begin = async (): Promise<TimelineWriter> => {
+      if (!(await init.renewLease())) throw new ForeignArchive('another mesh') // [own-timeline-only]
+      const begun = await timelines.begin(all, { meshId, at: Math.round(clock.wall()) })
+      if (begun === undefined) throw new Overtaken()
+      return new TimelineWriter(
+        init,
+        await presentTerms(init),
+        [...all, begun],
+        begun,
+        new Catalog(timelines.storeOf(begun)),
+      )
+    }
+    if (mayFollow(all, succeeds)) return begin()
+    const own = all.filter((each) => each.meshId === meshId)
+    for (const timeline of own.toReversed()) {
+      const catalog = await Catalog.read(timelines.storeOf(timeline))
+      const terms = await presentTerms(init) // Only now, because the former archiver may have written a moment ago.
+      const position = catalog.summary?.position
+      const isUnreadable = catalog.summary === undefined && catalog.problems.length > 0
+      const isDamaged = isUnreadable || all.at(-1)!.damage !== undefined || timeline.number === init.damaged
+      // [damage-ends-timeline]
+      if (continues(terms, position))
+        return isDamaged && timeline === last
+          ? begin()
+          : new TimelineWriter(init, terms, all, timeline, catalog)
+      if (timeline === last && position!.generation < terms.generation) return begin()
+    }
+    throw new ForeignArchive(own.length > 0 ? ANOTHER_HISTORY : `the mesh ${last!.meshId.slice(0, 8)}`)
+  }
+
+  private constructor(
+    init: TimelineWriterInit,
+    terms: Terms,
+    all: readonly Timeline[],
+    timeline: Timeline,
+    catalog: Catalog,
+  ) {
+    this.#init = init
+    this.#boot = init.mesh.boot
+    this.#all = all
+    this.timeline = timeline
+    this.later = all.find(({ number }) => number > timeline.number)?.number
+    this.catalog = catalog
+    this.#checkedAt = init.clock.now()
+    const { position, spans = [] } = catalog.summary ?? {}
+    this.restorable = this.#spans = spans
+    this.retentionMs = init.retentionMs ?? retentionMsOf(RETENTION_DAYS)
+    this.#position = position ?? positionOf(terms)
+    this.#depth = this.#position.depth
+    if (position === undefined) this.#breakUpTo = 'end'
+    init.mesh.stamps.witness((newestCut(spans)?.stamp ?? 0) + 1)
+  }
+
+  /** The share of the last round's blocks that is in the store, from 0 to 1. */
+  get progress(): number {
+    let [done, all] = [0, 0]
+    for (const { key, length } of this.#wanted) {
+      done += Math.min(length, this.#entryOf(key)?.length ?? 0)
+      all += length
+    }
+    return done / Math.max(1, all)
+  }
+
+  /** Has those logs uploaded again, and the next manifest repeat the whole catalog. */
+  repair(logs: readonly LogKey[]): void {
+    for (const key of logs) this.#spoiled.add(key)
+    this.catalog.beginAnew()
+    this.#isRepairing = true
+    this.#checkedAt = Number.NEGATIVE_INFINITY
+  }
+
+  /**
+   * One round, up to a watermark that was taken after {@link open}. With `mayPass`, it passes the journals that it cannot read,
+   * and resolves with whether there were any. After ForeignArchive or Overtaken, the writer is of no more use. After other
+   * errors, it goes on where it was.
+   */
+  async advance(watermark: MeshWatermark, mayPass: boolean): Promise<boolean> {
+    const { stamp, lengths, terms, unanswered } = watermark
+    if (terms.generation !== this.#position.generation) throw new Overtaken()
+    this.#checkBoot()
+    await this.#replayAll(terms)
+    const table = this.#replay.table!
+    const journals = [...table.journals.values()].map((journal) =>
+      this.#wantedOf(journal, lengths.get(journal.key)),
+    )
+    const wanted = [...this.#passed.values(), ...journals]
+    this.#wanted = wanted
+    if (this.catalog.summary === undefined) await this.#commit() // [position-follows-uploads]
+    const due = wanted.filter((log) => this.#isDue(log))
+    await this.#checkStore(due.length > 0 || this.#isRepairing)
+    const unread = new Set<LogKey>()
+    await inParallel(due, UPLOADS_AT_ONCE, async (log) => {
+      const { key, journal, unneededAt } = log
+      const isPassable = mayPass && journal !== undefined && unneededAt === undefined
+      if (isPassable && liveReplicasOf(this.#init.mesh, journal).length === 0) return void unread.add(key)
+      await this.#upload(log, unanswered.has(key)).catch((error: unknown) =>
+        isPassable && error instanceof SegmentUnreachable ? unread.add(key) : Promise.reject(error),
+      )
+    })
+    for (const log of wanted) this.#markWhole(log, watermark)
+
+    if (this.#mayHaveStrays) await this.#adoptStrays()
+    const inUse = new Set([terms.at(terms.depth)!.mark, ...table.journals.keys()])
+    this.#retireAllBut(inUse)
+    this.#passed.clear()
+    this.#spoiled.clear()
+    this.#position = positionOf(terms) // [position-follows-uploads]
+    const newest = this.#extendSpan(stamp, terms)
+    const committed = this.catalog.summary!
+    const [before, cut] = [newestCut(committed.spans), newestCut(this.#spans)]
+    // A peer with a slow clock stamps a command below the cut, so the stamps do not show all changes.
+    const isBehind =
+      (before?.stamp ?? -1) < Math.min(newest, cut?.stamp ?? -1) ||
+      before?.ordinal !== cut?.ordinal ||
+      before?.blocks !== cut?.blocks
+    const isNewSpan = committed.spans.at(-1)?.to === undefined && this.#spans.at(-1)?.to !== undefined
+    const hasChanged =
+      this.#changed.size + this.#removed.size > 0 || committed.retentionMs !== this.retentionMs
+    if (hasChanged || isBehind || isNewSpan || this.catalog.isBaseWanted) await this.#commit()
+    this.restorable = this.#spans
+    const short = new Map<LogKey, Short>()
+    for (const journal of table.journals.values()) {
+      const entry = this.#entryOf(journal.key)
+      if (isShort(entry, journal, cut?.stamp ?? 0)) short.set(journal.key, entry)
+    }
+    this.lacks = lacksIn(table, short, this.#spans[0]!.from)
+    await this.#expire()
+    return unread.size > 0
+  }
+
+  /** Sets or clears `wholeUpTo`, before the span grows [span-needs-all-logs]. */
+  #markWhole(
+    { key, ordinal, length, hasEnded, journal, unneededAt }: Wanted,
+    { stamp = 0, lacking }: MeshWatermark,
+  ): void {
+    if (journal === undefined) return
+    const entry = this.#entryOf(key) ?? { ...emptyLog(key), class: 'journal', ordinal }
+    const cut = newestCut(this.#spans)?.stamp ?? 0
+    const hasAll = entry.length >= length && (hasEnded || !lacking.has(key))
+    if (entry.wholeUpTo === undefined) {
+      if (!hasAll && unneededAt === undefined) this.#changed.set(key, { ...entry, wholeUpTo: cut })
+    } else if (hasAll && (hasEnded ? !endedWithLoss(journal) : stamp >= cut))
+      this.#changed.set(key, { ...entry, wholeUpTo: undefined })
+  }
+
+  async #replayAll(terms: Terms): Promise<void> {
+    for (;;) {
+      const term = terms.at(this.#depth)!
+      const replay = this.#replay
+      const known = this.#depth === this.#position.depth ? this.#position.blocks : 0
+      for await (const blocks of this.#blocksOfTerm(term, replay.length))
+        for (const block of blocks) {
+          const { retired, hasLoss } = replay.add(block)
+          if (replay.length <= known) continue
+          for (const journal of retired)
+            this.#passed.set(journal.key, { ...this.#wantedOf(journal), unneededAt: replay.table!.stamp })
+          if (hasLoss) this.#beginSpan(replay.table!.stamp, LOSS_ACCEPTED) // [span-needs-all-logs]
+        }
+      const isNewest = this.#depth === terms.depth
+      if (replay.table) this.#passTerm(term, replay, isNewest)
+      if (replay.length < term.length) {
+        this.#breakUpTo = 'snapshot'
+        this.#mayHaveStrays = true
+      }
+      if (isNewest && !replay.table) throw new MeshUnavailableError('the mesh is changing its head')
+      if (isNewest) return
+      this.#depth++
+      this.#replay = new RegistryReplay()
+    }
+  }
+
+  #passTerm(
+    { mark: key, blocks }: Term,
+    { table, begunAt, length }: RegistryReplay,
+    isNewest: boolean,
+  ): void {
+    if (this.#breakUpTo) this.#beginSpan(this.#breakUpTo === 'end' ? table!.stamp : begunAt)
+    this.#breakUpTo = undefined
+    const known = this.#entryOf(key) ?? this.#passed.get(key)
+    const ordinals = (): number[] =>
+      [...this.catalog.logs.values(), ...this.#changed.values(), ...this.#passed.values()].flatMap((log) =>
+        log.class === 'registry' ? log.ordinal : [],
+      )
+    const ordinal = known?.class === 'registry' ? known.ordinal : Math.max(0, ...ordinals()) + 1
+    this.#passed.set(key, { key, class: 'registry', ordinal, begunAt, length, hasEnded: !isNewest, blocks })
+  }
+
+  /** From the mesh, or else from the archive. */
+  async *#blocksOfTerm(term: Term, from: number): Blocks {
+    let next = from
+    for await (const blocks of term.blocks(from)) {
+      next += blocks.length
+      yield blocks
+    }
+    const entry = this.#entryOf(term.mark)
+    if (entry) yield* new StoredLog(this.catalog.store, entry).scan(next, Math.min(entry.length, term.length))
+  }
+
+  #wantedOf(journal: JournalEntry, acknowledged = 0): Wanted {
+    const { key, ordinal, status } = journal
+    const isOpen = status.kind === 'open'
+    const mayBeShorter = isOpen || endedWithLoss(journal) || this.#entryOf(key)?.mayEndSooner
+    if (!mayBeShorter && (this.#entryOf(key)?.length ?? 0) > status.length)
+      throw new ForeignArchive(ANOTHER_HISTORY) // [timeline-follows-lineage]
+    return {
+      key,
+      class: 'journal',
+      ordinal,
+      length: isOpen ? acknowledged : status.length,
+      hasEnded: !isOpen,
+      journal,
+      blocks: (from, to) => blocksOf(this.#init, key, from, to),
+    }
+  }
+
+  #entryOf(key: LogKey): ArchivedLog | undefined {
+    return this.#changed.get(key) ?? this.catalog.logs.get(key)
+  }
+
+  #isDue({ key, length, hasEnded }: Wanted): boolean {
+    const entry = this.#entryOf(key)
+    if (entry === undefined) return length > 0
+    // A log that another archiver had just begun may have been taken for a stray.
+    return (
+      entry.length < length ||
+      (hasEnded && !entry.inventory) ||
+      this.#spoiled.has(key) ||
+      entry.retiredAt !== undefined
+    )
+  }
+
+  async #upload(log: Wanted, isFromReplicas: boolean): Promise<void> {
+    const { key, ordinal, begunAt, length, hasEnded } = log
+    const { mesh, goOn } = this.#init
+    const known = this.#entryOf(key)
+    const isInUse = log.class === 'journal' ? log.unneededAt === undefined : !hasEnded
+    // An accepted loss can shorten a journal, and a rescue can make it longer again.
+    const isAnew =
+      !known ||
+      (isInUse && (this.#spoiled.has(key) || (known.inventory !== undefined && known.length < length)))
+    const entry = isAnew ? emptyLog(key) : known
+    const marks = {
+      retiredAt: undefined,
+      // A journal that is uploaded again is of no use to earlier moments either, until that has ended.
+      wholeUpTo: known && isAnew && log.journal ? 0 : known?.wholeUpTo,
+      mayEndSooner: isFromReplicas || known?.mayEndSooner,
+    }
+    const keep = (uploaded: LogEntry): void =>
+      void this.#changed.set(key, { ...uploaded, class: log.class, ordinal, begunAt, ...marks })
+    if (entry.inventory && entry.length < length) this.#lose(log)
+    if (entry.inventory) return keep(entry)
+    const upload =
+      (!isAnew && this.#uploads.get(key)) || new LogUpload(this.catalog.store, entry, log.class === 'journal')
+    this.#uploads.delete(key) // It is of no use after a failure.
+    this.#spoiled.delete(key)
+    keep(entry)
+    let unflushed = 0
+    for await (const blocks of log.blocks(upload.length, length)) {
+      goOn()
+      const bytes = blocks.reduce((sum, block) => sum + block.length, 0)
+      // Only old data can wait. New data comes at the pace of the calls, and its upload has to keep up with that.
+      if (log.journal?.coldSegment && newestCut(this.#spans) === undefined)
+        await mesh.background.spend('backup', blocks.length, bytes)
+      await upload.add(blocks)
+      this.#uncommittedBytes += bytes
+      unflushed += bytes
+      if (unflushed < CHUNK_BYTES / 2) continue
+      unflushed = 0
+      keep(await upload.flush())
+      if (this.#uncommittedBytes >= COMMIT_BYTES) await this.#commit()
+    }
+    if (upload.length < length) this.#lose(log)
+    keep(await upload.flush())
+    if (hasEnded) keep(await upload.finish(log.blocks))
+    else this.#uploads.set(key, upload)
+  }
+
+  /** [span-needs-all-logs] */
+  #lose({ key, unneededAt }: Wanted): void {
+    // The next replay finds out when.
+    if (unneededAt === undefined && !this.#passed.has(key))
+      throw new MeshUnavailableError(`journal ${key.slice(0, 8)} was retired meanwhile`)
+    this.#beginSpan(unneededAt ?? this.#replay.table!.stamp)
+  }
+
+  #beginSpan(from: number, why = NOT_RETAINED): void {
+    const ended = this.#spans.filter(({ to }) => to !== undefined)
+    const { from: pending = 0, gap = why } = this.#spans.find(({ to }) => to === undefined) ?? {}
+    const after = (newestCut(ended)?.stamp ?? -1) + 1
+    this.#spans = [...ended, { from: Math.max(from, pending, after), ...(ended.length > 0 && { gap }) }]
+  }
+
+  /** [strays-expire]. They are not removed at once, because only a manifest shows that this peer is still the archiver. */
+  async #adoptStrays(): Promise<void> {
+    for (const key of await logsIn(this.catalog.store))
+      if (!this.#entryOf(key)) this.#changed.set(key, { ...emptyLog(key), class: 'journal', ordinal: 0 })
+    this.#mayHaveStrays = false
+  }
+
+  #retireAllBut(inUse: ReadonlySet<LogKey>): void {
+    // Beyond each watermark so far, so no cut up to those can need the log.
+    const retiredAt = this.#init.mesh.stamps.read()
+    for (const log of [...this.catalog.logs.values(), ...this.#changed.values()]) {
+      if (log.retiredAt !== undefined || inUse.has(log.key)) continue
+      this.#changed.set(log.key, { ...this.#entryOf(log.key)!, retiredAt })
+      this.#uploads.delete(log.key)
+    }
+  }
+
+  /** Returns the highest stamp in the archive. */
+  #extendSpan(stamp: number | undefined, terms: Terms): number {
+    const table = this.#replay.table!
+    let [newest, sealed] = [table.stamp, 0]
+    for (const { key, status } of table.journals.values()) {
+      const last = this.#entryOf(key)?.stamp ?? 0
+      newest = Math.max(newest, last)
+      if (status.kind === 'sealed') sealed = Math.max(sealed, last) // [moment-has-sealed-ends]
+    }
+    this.#init.mesh.stamps.witness(newest)
+    const span = this.#spans.at(-1)!
+    if (stamp === undefined || stamp < Math.max(span.from, span.to?.stamp ?? 0, sealed)) return newest
+    const { mark, length: blocks } = terms.at(terms.depth)!
+    this.#spans = this.#spans.with(-1, {
+      ...span,
+      to: { stamp, ordinal: this.#entryOf(mark)!.ordinal, blocks },
+    })
+    return newest
+  }
+
+  #commit(): Promise<void> {
+    const commit = async (): Promise<void> => {
+      const { catalog, retentionMs } = this
+      const removed = [...this.#removed]
+      const { meshId, clockSteps } = this.#replay.table!
+      const summary: Summary = {
+        meshId,
+        clockSteps,
+        spans: this.#spans,
+        position: this.#position,
+        retentionMs,
+      }
+      const [changed, isBase, [formerBase]] = [[...this.#changed.values()], catalog.isBaseDue, catalog.chain]
+      this.#uncommittedBytes = 0
+      this.#checkBoot()
+      if (!(await catalog.commit(summary, changed, removed))) throw new Overtaken()
+      for (const log of changed) if (this.#changed.get(log.key) === log) this.#changed.delete(log.key)
+      for (const key of removed) this.#removed.delete(key)
+      if (!isBase) return
+      // The former base stays, in case the new one gets damaged.
+      this.#firstNeeded = formerBase ?? (this.#isRepairing ? catalog.newest : this.#firstNeeded)
+      this.#expiredAt = Number.NEGATIVE_INFINITY
+      this.#isRepairing = false
+    }
+    const done = this.#committing.then(commit)
+    this.#committing = done.catch(() => {})
+    return done
+  }
+
+  #checkBoot(): void {
+    if (this.#init.mesh.boot !== this.#boot) throw new Overtaken() // [writer-ends-with-boot]
+  }
+
+  /** Otherwise it would go on building on what a person or a rule of the bucket has deleted, and report that all is well. */
+  async #checkStore(isWriting: boolean): Promise<void> {
+    const { clock, timelines } = this.#init
+    const isDue = isWriting && clock.now() - this.#checkedAt >= CHECK_MS
+    if ((isDue || timelines.isMounted) && !(await timelines.has(this.timeline))) throw new Overtaken()
+    if (!isDue) return
+    const present = new Set(await manifestsIn(this.catalog.store))
+    if (!this.catalog.chain.every((n) => present.has(n))) this.catalog.beginAnew()
+    const numbers = await timelines.numbers()
+    if (this.later === undefined && numbers.some((number) => number > this.timeline.number))
+      throw new Overtaken()
+    this.#checkedAt = clock.now()
+  }
+
+  /** Gives up the moments beyond the retention, and begins to remove what nothing needs any more. */
+  async #expire(): Promise<void> {
+    const { clock, timelines } = this.#init
+    const { catalog, retentionMs } = this
+    const [now, newest] = [clock.wall(), newestCut(this.#spans)]
+    const isDue = Math.abs(now - this.#expiredAt) >= Math.min(EXPIRY_MS, retentionMs / 10)
+    if (newest === undefined || !isDue || this.#isCleaning) return
+    const horizon = Math.min(
+      newest.stamp,
+      stampAt(this.#replay.table!.clockSteps, Math.floor(now - retentionMs)),
+    )
+    const expired = [...catalog.logs.values()].flatMap(({ key, retiredAt = Infinity }) =>
+      retiredAt <= horizon ? key : [],
+    )
+    if (expired.length > 0) {
+      this.#spans = spansFrom(this.#spans, horizon)
+      await this.#commit() // [horizon-before-removal]
+    }
+    const old = this.#all.filter(
+      ({ number, at }) => number <= this.timeline.number && at <= now - retentionMs,
+    )
+    const removeLog = (key: LogKey) => async () => {
+      await catalog.store.removeAll(pathOf(key))
+      this.#removed.add(key)
+    }
+    const removeTimeline = (former: Timeline) => async () => {
+      await timelines.remove(former)
+      this.#all = this.#all.filter((each) => each !== former)
+    }
+    const first = this.#firstNeeded
+    const removeManifests = async () => {
+      if (first !== undefined) await catalog.removeManifestsBelow(first)
+      if (this.#firstNeeded === first) this.#firstNeeded = undefined
+    }
+    this.#expiredAt = now
+    void this.#clean([removeManifests, ...expired.map(removeLog), ...old.slice(0, -1).map(removeTimeline)])
+  }
+
+  /** [cleaning-stops-no-upload]. Never rejects. The next expiry repeats what has failed. */
+  async #clean(removals: readonly (() => Promise<void>)[]): Promise<void> {
+    this.#isCleaning = true
+    const failures = await inParallel(removals, UPLOADS_AT_ONCE, (remove) =>
+      remove().then(() => undefined, reasonOf),
+    )
+    this.uncleaned = failures.find((why) => why !== undefined)
+    this.#isCleaning = false
+  }
+}
+
+/** That of the newest timeline with a manifest that can be read [retention-belongs-to-archive]. */
+async function retentionIn(timelines: Timelines, all: readonly Timeline[]): Promise<number | undefined> {
+  for (const timeline of all.toReversed()) {
+    const summary = await newestSummaryIn(timelines.storeOf(timeline))
+    if (!(summary instanceof BadObject) && summary) return summary.retentionMs
+  }
+  return undefined
+}
+
+const newestCut = (spans: readonly Span[]) => spans.findLast(({ to }) => to !== undefined)?.to
+
+function spansFrom(spans: readonly Span[], horizon: number): readonly Span[] {
+  const [first, ...later] = spans.filter(({ to }) => to === undefined || to.stamp >= horizon)
+  return [{ from: Math.max(first!.from, horizon), to: first!.to }, ...later]
+}
+
+function positionOf(terms: Terms): Position {
+  const { depth, generation } = terms
+  const { mark, length: blocks } = terms.at(depth)!
+  return { mark, depth, generation, blocks }
+}
+
+/** [timeline-follows-lineage] */
+function continues(terms: Terms, position: Position | undefined): boolean {
+  if (position === undefined) return true
+  if (position.generation !== terms.generation) return false
+  const term = terms.at(position.depth)
+  return term?.mark === position.mark && term.length >= position.blocks
+}

@@ -1,0 +1,135 @@
+// Finds a stamp up to which the past of the mesh is final, without a pause: the lowest watermark of all boots that write.
+//
+// - [writer-reports-length] The stamp counts only if the boot of each open journal has answered. A peer that has just
+//   restarted knows nothing of its former journals, and would have them pass for empty.
+// - [ask-before-catch-up] The hosts are asked first, and the registry is read after that. The other way round, a journal could be opened in between and stay unknown, although
+//   an answering host has already built on it.
+// - [replicas-stand-in] A recovery can wait for days, so a caller that has waited for a while passes a silent writer, and asks
+//   the replicas of its journals. Any majority of them has each acknowledged block, and acknowledges further ones only beyond the
+//   stamp, which the request has brought. A journal without such a majority is lacking [moment-names-lacks].
+
+import { anything, count, list, object, text, tuple } from '../../../../checkpoint/shapes.ts'
+import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../../../../mesh/ids.ts'
+import { knownNames } from '../../../../mesh/peer-names.ts'
+import { majority } from '../../../../mesh/quorum.ts'
+import type { JournalEntry } from '../../../../mesh/registry/types.ts'
+import { MeshUnavailableError } from '../../../api/errors.ts'
+import { type MeshHandle, requestType } from '../../../driver/mesh-handle.ts'
+import { live } from '../../../driver/presence.ts'
+import type { Watermark } from '../../../kernel/storage/write/journal-writer.ts'
+import { Backoff, sleep } from '../../../ports/timing.ts'
+import type { PastParts } from '../parts.ts'
+import { presentTerms, type Terms } from './terms.ts'
+
+/** A host answers from memory. One that takes longer is about to be recovered. */
+const ANSWER_MS = 1500
+/** By then a block is acknowledged, or its journal is rolled or recovered. */
+export const ACKNOWLEDGED_MS = 10_000
+
+const WATERMARK = requestType(
+  'watermark',
+  anything,
+  object<Watermark>({
+    boot: text<BootId>(),
+    stamp: count,
+    lengths: list(tuple<readonly [LogKey, number]>(text(), count)),
+    stalled: list(text()),
+  }),
+)
+/** To a replica of a journal: how many blocks does its store have? */
+const COPY_LENGTH = requestType('copyLength', text<LogKey>(), count)
+
+export interface MeshWatermark {
+  /** Undefined if a boot that writes has not answered, and was not passed. */
+  readonly stamp: number | undefined
+  /** The name of its peer. */
+  readonly awaited: string | undefined
+  /** The acknowledged lengths of open journals. For those in `unanswered`: what a majority of the replicas has. */
+  readonly lengths: ReadonlyMap<LogKey, number>
+  /** The open journals whose silent writers were passed. */
+  readonly unanswered: ReadonlySet<LogKey>
+  /** The open journals that may have blocks up to the stamp beyond their lengths. */
+  readonly lacking: ReadonlySet<LogKey>
+  /** They have every command up to the stamp on which anything depends. */
+  readonly terms: Terms
+}
+
+export function serveWatermarks({ mesh, hosting, store }: PastParts): void {
+  mesh.answer(WATERMARK, () => hosting().journals.watermark())
+  mesh.answer(COPY_LENGTH, async (journal) => {
+    const length = await store.length(journal)
+    const { storeId, logs } = store.hardState
+    const isReplica = mesh.registry?.journals.get(journal)?.replicas.some((each) => each.store === storeId)
+    if (!isReplica || length < (logs[journal]?.owed ?? 0)) throw new Error('has no sound copy') // [lost-data-never-votes]
+    return length
+  })
+}
+
+/** A request to any other peer would only wait for its time-out. */
+const isLive = (mesh: MeshHandle, peer: PeerId): boolean =>
+  peer === mesh.self || live(mesh).some((each) => each.peer === peer)
+
+export const liveReplicasOf = (mesh: MeshHandle, { replicas }: JournalEntry): readonly PeerId[] =>
+  replicas.flatMap(({ peer }) => (isLive(mesh, peer) ? peer : []))
+
+/** The lengths of the copies that answer, the longest first. */
+export async function copiesOf(mesh: MeshHandle, journal: JournalEntry): Promise<readonly number[]> {
+  const ask = (peer: PeerId) => mesh.ask(peer, COPY_LENGTH, journal.key, ANSWER_MS)
+  return (await answersTo(liveReplicasOf(mesh, journal).map(ask))).sort((a, b) => b - a)
+}
+
+const answersTo = async <Answer>(requests: readonly Promise<Answer>[]): Promise<Answer[]> =>
+  (await Promise.allSettled(requests)).flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []))
+
+/** `mayPass`: see [replicas-stand-in]. Rejects with MESH_UNAVAILABLE if the registry has no quorum. */
+export async function takeWatermark(parts: PastParts, mayPass = false): Promise<MeshWatermark> {
+  const { mesh } = parts
+  const open = () => mesh.registry?.journals.recent().filter(({ status }) => status.kind === 'open') ?? []
+  const own = mesh.stamps.pass()
+  const answers = await answersTo(
+    [...new Set(open().map(({ boot }) => peerOfBoot(boot)))]
+      .filter((peer) => !mayPass || isLive(mesh, peer))
+      .map((peer) => mesh.ask(peer, WATERMARK, null, ANSWER_MS)),
+  )
+  const lengths = new Map(answers.flatMap((answer) => answer.lengths))
+  const [unanswered, lacking] = [new Set<LogKey>(), new Set(answers.flatMap(({ stalled }) => stalled))]
+  const isSilent = ({ key, boot }: JournalEntry): boolean =>
+    !unanswered.has(key) && !answers.some((answer) => answer.boot === boot)
+  const askReplicas = async (journal: JournalEntry): Promise<void> => {
+    const copies = await copiesOf(mesh, journal)
+    const atMajority = copies[majority(journal.replicas.length) - 1]
+    if (atMajority === undefined || atMajority < copies[0]!) lacking.add(journal.key) // [replicas-stand-in]
+    lengths.set(journal.key, atMajority ?? 0)
+    unanswered.add(journal.key)
+  }
+  if (mayPass) await Promise.all(open().filter(isSilent).map(askReplicas))
+  const terms = await presentTerms(parts) // [ask-before-catch-up]
+  const silent = open().find(isSilent)?.boot
+  return {
+    stamp: silent ? undefined : Math.min(own, ...answers.map(({ stamp }) => stamp)),
+    awaited: silent && knownNames(mesh)(peerOfBoot(silent)),
+    lengths,
+    unanswered,
+    lacking,
+    terms,
+  }
+}
+
+/** Waits for the blocks up to that stamp that are still on their way. Rejects with MESH_UNAVAILABLE. */
+export async function watermarkBeyond(
+  parts: PastParts,
+  stamp: number,
+  mayPass: boolean,
+): Promise<MeshWatermark> {
+  const until = parts.clock.now() + ACKNOWLEDGED_MS
+  for (const backoff = new Backoff(2, 200); ; await sleep(parts.clock, backoff.next())) {
+    const watermark = await takeWatermark(parts, mayPass)
+    if (watermark.stamp !== undefined && watermark.stamp >= stamp) return watermark
+    if (parts.clock.now() < until && !parts.closed()) continue
+    throw new MeshUnavailableError(
+      watermark.awaited === undefined
+        ? 'a host cannot get its changes replicated. Try again when "mesh status" has no warnings'
+        : `the actors of ${watermark.awaited} are not recovered yet. Start that peer again, or try again when "mesh status" has no warnings`,
+    )
+  }
+}

@@ -1,0 +1,138 @@
+// Keeps deleted actors out of a backup, without a write to the mesh (ADR 0054). A first pass over the journals finds the
+// newest incarnation of each name. The second pass rewrites each block, which keeps its number even if nothing is left in it.
+//
+// - [backup-omits-deleted] A backup has no record of an incarnation that has ended, apart from a tombstone without results.
+//   It has that only if the name stays taken, or a repeat could reach the restored mesh.
+
+import { encode } from '../../../../checkpoint/records/codec.ts'
+import { eraseAnswers } from '../../../../checkpoint/records/erased.ts'
+import {
+  type BlockEntry,
+  encodeBlock,
+  encodeSnapshot,
+  isFreed,
+  isTombstone,
+  type RecordPart,
+  readHeader,
+  UnreadableBlock,
+} from '../../../../checkpoint/records/records.ts'
+import { replay } from '../../../../checkpoint/records/replay.ts'
+import { tryRead } from '../../../../checkpoint/shapes.ts'
+import { type ActorKey, isBoot } from '../../../../mesh/ids.ts'
+import { counted } from '../../../../mesh/registry/shards.ts'
+import type { RegistryTable } from '../../../../mesh/registry/state.ts'
+import { isExpired } from '../../../kernel/storage/read/passive.ts'
+import { DEAD_LETTERS } from '../../../kernel/task-queue/failed-work.ts'
+import type { PlacedBlock } from './backed-up-actors.ts'
+
+type Version = Pick<BlockEntry, 'incarnation' | 'epoch' | 'sequence'>
+
+const compare = (a: Version, b: Version): number =>
+  a.incarnation - b.incarnation || a.epoch - b.epoch || a.sequence - b.sequence
+
+/**
+ * Adds the tallies in a block to the counts of their shards, because the owners may not have reported them yet. Returns the
+ * records that count, apart from deltas without a tally.
+ */
+export function countActors(
+  table: RegistryTable,
+  { log, blockNumber, block }: PlacedBlock,
+): readonly BlockEntry[] {
+  return entriesOf(block).filter(({ actor, epoch, kind, part, parts, tags }) => {
+    if (part < parts - 1 || (kind === 'delta' && !tags?.tally)) return false
+    const shard = table.shards.of(actor)
+    if (
+      !shard?.segments.some(
+        (each) => each.journal === log && blockNumber < each.length && epoch >= each.epoch,
+      )
+    )
+      return false
+    if (tags?.tally) counted(table, { kind: 'counted', shards: [{ shard: shard.key, tally: tags.tally }] })
+    return true
+  })
+}
+
+export class BackupFilter {
+  readonly #table: RegistryTable
+  readonly #wall: number
+  readonly #incarnations = new Map<ActorKey, number>()
+  /** By actor, the snapshot before which nothing is kept: a tombstone, or the newest one of the dead letters. */
+  readonly #firsts = new Map<ActorKey, Version>()
+  /** The parts of tombstones whose last part is still to come. */
+  readonly #begun = new Map<ActorKey, readonly RecordPart[]>()
+
+  /** `table`: no shard has an owner, so its segments have all its records. Its counts are completed in place. */
+  constructor(table: RegistryTable, wall: number) {
+    this.#table = table
+    this.#wall = wall
+  }
+
+  /** The first pass. */
+  survey(placed: PlacedBlock): void {
+    // The records with the tallies may be left out.
+    for (const { actor, incarnation, epoch, sequence, kind, tags } of countActors(this.#table, placed)) {
+      if (kind === 'delta') continue
+      this.#incarnations.set(actor, Math.max(incarnation, this.#incarnations.get(actor) ?? 0))
+      if (!isTombstone(tags) && actor !== DEAD_LETTERS) continue
+      const version = { incarnation, epoch, sequence }
+      if (compare(version, this.#firsts.get(actor) ?? version) >= 0) this.#firsts.set(actor, version)
+    }
+  }
+
+  /** The second pass. It takes the blocks of each journal in order. */
+  filter(block: Uint8Array): Uint8Array {
+    const entries = entriesOf(block)
+    const kept = entries.filter((entry) => this.#isKept(entry))
+    if (kept.length === entries.length && !kept.some(({ tags }) => isTombstone(tags))) return block
+    const parts = kept.flatMap((entry) => {
+      const part = { ...entry, bytes: block.subarray(entry.offset, entry.offset + entry.length) }
+      return isTombstone(part.tags) ? this.#withoutResults(part) : part
+    })
+    return encodeBlock(parts, entries[0]!.at)
+  }
+
+  /** [backup-omits-deleted] */
+  #isKept(entry: BlockEntry): boolean {
+    const first = this.#firsts.get(entry.actor)
+    if (entry.incarnation !== this.#incarnations.get(entry.actor)) return false
+    return first?.incarnation !== entry.incarnation || compare(entry, first) >= 0
+  }
+
+  #withoutResults(part: RecordPart): readonly RecordPart[] {
+    const { actor, incarnation, epoch, sequence, tags } = part
+    const parts = [...(part.part === 0 ? [] : (this.#begun.get(actor) ?? [])), part]
+    this.#begun.set(actor, parts)
+    if (parts.length < part.parts) return []
+    this.#begun.delete(actor)
+
+    const read = tryRead(() => replay(part, [encodeBlock(parts)]), parts)
+    if (read === undefined) return parts // One unreadable record must not prevent all backups.
+    const { calls, keys } = read
+    calls.forget(isBoot) // No boot outlives a restore.
+    keys?.forget(this.#wall)
+    eraseAnswers({ calls, keys }, sequence)
+    const tables = { calls: calls.toData(), keys: keys?.toData() }
+    const mayBeRepeated = (calls.callers > 0 || tables.keys !== undefined) && !isExpired(tags!, this.#wall)
+    if (isFreed(tags) && !mayBeRepeated) return []
+
+    const head = { actor, incarnation, epoch, sequence, kind: 'snapshot' } as const
+    const text = encodeSnapshot({
+      state: encode({}),
+      ...tables,
+      taskQueue: undefined,
+      unrecorded: undefined,
+      version: 0,
+    })
+    return [{ ...head, tags, part: 0, parts: 1, bytes: text }]
+  }
+}
+
+/** An unreadable block is copied as it is, so that the actors that may depend on it fail in the restored mesh, too. */
+function entriesOf(block: Uint8Array): readonly BlockEntry[] {
+  try {
+    return readHeader(block)
+  } catch (error) {
+    if (error instanceof UnreadableBlock) return []
+    throw error
+  }
+}

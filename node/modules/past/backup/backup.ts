@@ -1,0 +1,152 @@
+// Writes a backup of the whole mesh: an archive with one moment, in one file. It finds the present moment (present.ts), and
+// copies all journals up to there, without the deleted actors (backup-filter.ts). Calls go on all the while.
+
+import { BackupFile } from '../../../../checkpoint/archive/backup-file.ts'
+import { type ArchivedLog, Catalog } from '../../../../checkpoint/archive/catalog.ts'
+import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
+import { PartStore } from '../../../../checkpoint/archive/parts.ts'
+import { emptyLog, LogUpload } from '../../../../checkpoint/archive/stored-log.ts'
+import { decode, encode } from '../../../../checkpoint/records/codec.ts'
+import { reasonOf } from '../../../../checkpoint/store/errors.ts'
+import { snapshotBlocks } from '../../../../mesh/registry/blocks.ts'
+import { livingIn } from '../../../../mesh/registry/shard-table.ts'
+import type { JournalEntry } from '../../../../mesh/registry/types.ts'
+import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
+import type { BackupOptions, BackupOutcome } from '../../../api/node.ts'
+import { checkNames } from '../../../api/option-names.ts'
+import type { RestoreActorsOptions, RestoredActors } from '../../../api/restoring.ts'
+import { checkHost } from '../../../driver/rights.ts'
+import { isCounted } from '../../../kernel/type/reserved.ts'
+import { keyIn } from '../archive/archive-key.ts'
+import { lengthOf, type Moment } from '../archive/moment.ts'
+import { type Blocks, blocksOf } from '../archive/terms.ts'
+import { BackupFilter } from './backup-filter.ts'
+import { JournalLease, serveJournalLeases } from './journal-lease.ts'
+import { patiently, presentMoment, serveFlushes } from './present.ts'
+import { type RestoringParts, restoreActors } from './restore-actors.ts'
+
+/** A lost head is replaced within this time. */
+const PATIENCE_MS = 60_000
+
+export class Backups {
+  readonly #init: RestoringParts
+
+  constructor(init: RestoringParts) {
+    this.#init = init
+    serveFlushes(init)
+    serveJournalLeases(init)
+  }
+
+  /** The key for a backup with these options. Throws BadInputError. */
+  #keyFor(options: BackupOptions): Cipher | undefined {
+    checkNames(options, { key: true }, 'options')
+    return keyIn(options, 'options') ?? this.#init.archiveKey()
+  }
+
+  async write(file: string, options: BackupOptions = {}): Promise<BackupOutcome> {
+    checkHost(this.#init.mesh, 'a backup')
+    const key = this.#keyFor(options)
+    return this.withMoment((moment, lease) => this.#write(file, key, moment, lease))
+  }
+
+  /** Has `use` read the present moment. No journal is retired meanwhile, as long as `use` renews the lease. */
+  async withMoment<Result>(use: (moment: Moment, lease: JournalLease) => Promise<Result>): Promise<Result> {
+    const lease = new JournalLease(this.#init)
+    try {
+      const moment = await patiently(this.#init, PATIENCE_MS, async (mayPass) => {
+        await lease.renew()
+        return presentMoment(this.#init, mayPass)
+      })
+      return await use(moment, lease)
+    } finally {
+      lease.end()
+    }
+  }
+
+  async #write(
+    file: string,
+    key: Cipher | undefined,
+    moment: Moment,
+    lease: JournalLease,
+  ): Promise<BackupOutcome> {
+    const { at, registry: table, lacks } = moment
+    const bytes = await this.#copy(file, key, moment, lease).catch((cause: unknown) => {
+      const failed = `writing the backup to ${file} failed: ${reasonOf(cause)}`
+      if (cause instanceof MeshUnavailableError)
+        throw new MeshUnavailableError(`${failed}. Try again`, { cause })
+      throw new BadInputError(failed, { cause })
+    })
+    return {
+      file,
+      at,
+      actors: livingIn(table.shards.values().filter(isCounted)),
+      bytes,
+      ...(lacks.length > 0 && { lacks }),
+    }
+  }
+
+  async #copy(file: string, key: Cipher | undefined, moment: Moment, lease: JournalLease): Promise<number> {
+    const filter = new BackupFilter(moment.registry, moment.at)
+    for (const journal of moment.registry.journals.values()) {
+      let blockNumber = 0
+      for await (const blocks of this.#scan(journal, lease))
+        for (const block of blocks) filter.survey({ log: journal.key, blockNumber: blockNumber++, block })
+    }
+    const scan = (journal: JournalEntry): Blocks => this.#scan(journal, lease)
+    async function* filtered(journal: JournalEntry): Blocks {
+      for await (const blocks of scan(journal)) yield blocks.map((block) => filter.filter(block))
+    }
+    return writeMoment(file, moment, filtered, key)
+  }
+
+  restoreActors(type: string, options: RestoreActorsOptions = {}): Promise<RestoredActors> {
+    return restoreActors(this.#init, type, options)
+  }
+
+  async *#scan(journal: JournalEntry, lease: JournalLease): Blocks {
+    const { mesh } = this.#init
+    let length = 0
+    for await (const blocks of blocksOf(this.#init, journal.key, 0, lengthOf(journal))) {
+      void lease.renew()
+      await mesh.background.spend(
+        'backup',
+        blocks.length,
+        blocks.reduce((sum, block) => sum + block.length, 0),
+      )
+      length += blocks.length
+      yield blocks
+    }
+    if (length < lengthOf(journal))
+      throw new MeshUnavailableError(`journal ${journal.key.slice(0, 8)} was deleted meanwhile`)
+  }
+}
+
+/** Resolves with the size of the file in bytes. */
+export function writeMoment(
+  file: string,
+  { stamp, registry: table, lacks }: Moment,
+  blocksIn: (journal: JournalEntry) => Blocks,
+  key: Cipher | undefined,
+): Promise<number> {
+  return BackupFile.write(file, async (objects) => {
+    const store = new PartStore(objects, '', key)
+    const logs: ArchivedLog[] = []
+    for (const journal of table.journals.values()) {
+      const upload = new LogUpload(store, emptyLog(journal.key), true)
+      for await (const blocks of blocksIn(journal)) await upload.add(blocks)
+      logs.push({ ...(await upload.finish()), class: 'journal', ordinal: journal.ordinal })
+    }
+    // The registry is a log with nothing but a snapshot.
+    const { meshId, clockSteps } = table
+    const upload = new LogUpload(store, emptyLog(meshId), false)
+    await upload.add(snapshotBlocks(table, { encode, decode }))
+    const blocks = upload.length
+    logs.push({ ...(await upload.flush()), class: 'registry', ordinal: 1, begunAt: table.stamp })
+    const spans = [{ from: stamp, to: { stamp, ordinal: 1, blocks } }]
+    const position = { mark: meshId, depth: 0, generation: 0, blocks }
+    await new Catalog(store).commit(
+      { meshId, clockSteps, spans, position, lacks: lacks.map(({ type }) => type) },
+      logs,
+    )
+  })
+}

@@ -1,0 +1,105 @@
+// Finds the moment that is the present, for a backup or for a restore of actors. Every stamp is a consistent cut (ADR 0076),
+// so no host pauses. Only the choice of the stamp needs care.
+//
+// - [present-has-answered-calls] The moment has every call that was answered before the search began. So the hosts first
+//   write what relaxed checkpoints have deferred, and the stamp is taken after their answers, which carry their clocks.
+
+import { anything, object, optional, text } from '../../../../checkpoint/shapes.ts'
+import { reasonOf } from '../../../../checkpoint/store/errors.ts'
+import { type PeerId, peerOfBoot, typeOfActor } from '../../../../mesh/ids.ts'
+import { knownNames } from '../../../../mesh/peer-names.ts'
+import type { RegistryState } from '../../../../mesh/registry/types.ts'
+import { lacksText } from '../../../api/archive.ts'
+import { MeshUnavailableError } from '../../../api/errors.ts'
+import { requestType } from '../../../driver/mesh-handle.ts'
+import { DEAD_LETTERS } from '../../../kernel/task-queue/failed-work.ts'
+import { Backoff, sleep } from '../../../ports/timing.ts'
+import { type Moment, MomentGone, momentAt, pastOfMesh } from '../archive/moment.ts'
+import { ACKNOWLEDGED_MS, takeWatermark, watermarkBeyond } from '../archive/watermark.ts'
+import type { PastParts } from '../parts.ts'
+
+const FLUSH_MS = 3000
+
+/** Is answered when all changes so far are durable: those of one type, or of all. */
+const FLUSH = requestType(
+  'flush',
+  object<{ type?: string | undefined }>({ type: optional(text()) }),
+  anything,
+)
+
+export function serveFlushes({ mesh, hosting }: PastParts): void {
+  mesh.answer(FLUSH, async ({ type }) => {
+    const { host } = hosting()
+    // A backup has the dead letters from their last snapshot on, which may still have those of a deleted actor [backup-omits-deleted].
+    const letters = type === undefined ? host.awake(DEAD_LETTERS) : undefined
+    if (letters?.isLeaving === false) letters.live?.log.writeSnapshot().catch(() => {})
+    await host.written(type)
+    return true
+  })
+}
+
+/**
+ * With `type`, only the calls of that type are certain to be in the moment. All that this peer requests afterwards is
+ * beyond the moment. `mayPass`: see [replicas-stand-in]. Only a moment of all types may then have lacks. Rejects with
+ * MESH_UNAVAILABLE, which is worth another try.
+ */
+export async function presentMoment(parts: PastParts, mayPass: boolean, type?: string): Promise<Moment> {
+  const { mesh } = parts
+  await mesh.catchUp()
+  // A writer that is passed cannot store its deferred changes. They are lost with it, as in any crash.
+  const { unanswered = [], lacking = [] } = mayPass ? await takeWatermark(parts, true) : {}
+  const passed = [...unanswered, ...lacking].flatMap((key) => mesh.registry!.journals.get(key)?.boot ?? [])
+  const flush = (peer: PeerId) =>
+    mesh.ask(peer, FLUSH, { type }, FLUSH_MS).catch((cause: unknown) => {
+      if (passed.some((boot) => peerOfBoot(boot) === peer)) return
+      throw new MeshUnavailableError(
+        `the last changes at ${knownNames(mesh)(peer)} may not be stored (${reasonOf(cause)}). Try again when "mesh status" has no warnings`,
+        { cause },
+      )
+    })
+  await Promise.all(ownersIn(mesh.registry!, type).map(flush)) // [present-has-answered-calls]
+  await takeWatermark(parts, mayPass) // The answers bring the stamps of all writers.
+  const stamp = mesh.stamps.pass()
+  const moment = await momentOnDisks(parts, stamp, mayPass).catch((cause: unknown) => {
+    throw cause instanceof MomentGone
+      ? new MeshUnavailableError(`${cause.message}. Try again`, { cause })
+      : cause
+  })
+  if (moment.stamp < stamp) throw new MeshUnavailableError('a host was recovered just now. Try again')
+  const lacks = moment.lacks.filter((each) => (type === undefined ? !mayPass : each.type === type))
+  if (lacks.length === 0) return moment
+  throw new MeshUnavailableError(
+    `the mesh lacks ${lacksText(lacks)}. Try again when "mesh status" has no warnings`,
+  )
+}
+
+/** The moment at that stamp, or shortly before it, from the logs that the peers use or retain. Rejects with MESH_UNAVAILABLE or MomentGone. */
+export async function momentOnDisks(parts: PastParts, stamp: number, mayPass: boolean): Promise<Moment> {
+  return momentAt(pastOfMesh(parts, await watermarkBeyond(parts, stamp, mayPass)), stamp)
+}
+
+/** Repeats `find` while the mesh is unavailable, as it is until a lost host is recovered. If that lasts, `find` may pass it. */
+export async function patiently<Found>(
+  { clock, checkOpen }: PastParts,
+  patienceMs: number,
+  find: (mayPass: boolean) => Promise<Found>,
+): Promise<Found> {
+  const [passAt, until] = [clock.now() + ACKNOWLEDGED_MS, clock.now() + patienceMs]
+  for (const pause = new Backoff(50, 1000); ; await sleep(clock, pause.next())) {
+    checkOpen()
+    try {
+      return await find(clock.now() >= passAt)
+    } catch (error) {
+      if (!(error instanceof MeshUnavailableError) || clock.now() >= until) throw error
+    }
+  }
+}
+
+/** Not the writers of open journals, because a change can be deferred while its host is between two journals. */
+function ownersIn({ shards, boots }: RegistryState, type: string | undefined): readonly PeerId[] {
+  const owners = new Set<PeerId>()
+  for (const { key, owner } of shards.values())
+    if (owner && boots.get(owner)?.status === 'live' && (type === undefined || typeOfActor(key) === type))
+      owners.add(peerOfBoot(owner))
+  return [...owners]
+}

@@ -1,0 +1,95 @@
+// Turns an empty store into that of the only peer of a new mesh, which continues from a moment of another.
+
+import { inParallel } from '../../../../checkpoint/archive/in-parallel.ts'
+import { decode, encode } from '../../../../checkpoint/records/codec.ts'
+import type { ImportedLog, LogStore } from '../../../../checkpoint/store/port.ts'
+import { firstOf } from '../../../../mesh/generation.ts'
+import { bootId, type LogKey, type PeerId } from '../../../../mesh/ids.ts'
+import { NO_ANCESTORS } from '../../../../mesh/lineage.ts'
+import type { LogHardState, Pointer } from '../../../../mesh/log-types.ts'
+import { snapshotBlocks } from '../../../../mesh/registry/blocks.ts'
+import { restoreRegistry } from '../../../../mesh/registry/restored.ts'
+import { livingIn } from '../../../../mesh/registry/shard-table.ts'
+import type { JournalEntry } from '../../../../mesh/registry/types.ts'
+import type { RestoreOutcome } from '../../../api/node.ts'
+import { isCounted } from '../../../kernel/type/reserved.ts'
+import { lengthOf, type Moment } from '../archive/moment.ts'
+import type { Blocks } from '../archive/terms.ts'
+import { countActors } from './backup-filter.ts'
+
+/** Downloads, the threads that decompress, and the disk all have work then. Each holds some megabytes. */
+const IMPORTS_AT_ONCE = 4
+
+export interface Restored {
+  readonly self: PeerId
+  /** Its registry is used up. */
+  readonly moment: Moment
+  blocksOf(journal: JournalEntry): Blocks
+  /** See RegistryState. */
+  readonly succeeds?: string | undefined
+  /** See Restoration. */
+  readonly isComplete?: boolean | undefined
+  readonly randomId: string
+  /** The store has all journals, but is in no mesh yet. If this rejects, it gives them up again. */
+  readonly beforeFounding?: (() => Promise<void>) | undefined
+}
+
+export async function foundRestoredMesh(
+  store: LogStore,
+  { self, moment, blocksOf, succeeds, isComplete, randomId, beforeFounding }: Restored,
+): Promise<RestoreOutcome> {
+  const { at, registry: table, lacks } = moment
+  // The owners have counted the actors of cold segments already.
+  async function* counted(journal: JournalEntry): Blocks {
+    let blockNumber = 0
+    for await (const blocks of blocksOf(journal)) {
+      if (!journal.coldSegment)
+        for (const block of blocks)
+          countActors(table, { log: journal.key, blockNumber: blockNumber++, block })
+      yield blocks
+    }
+  }
+  // The logs get new keys: a journal that is cut or filtered is not the one that its writer has signed.
+  const imported = new Map<LogKey, ImportedLog & { readonly length: number }>()
+  try {
+    await inParallel([...table.journals.values()], IMPORTS_AT_ONCE, async (journal) => {
+      const length = lengthOf(journal)
+      imported.set(journal.key, { ...(await store.importLog(length, counted(journal))), length })
+    })
+    await beforeFounding?.()
+  } catch (error) {
+    await Promise.allSettled(imported.values().map(({ key }) => store.drop(key)))
+    throw error
+  }
+  const key = await store.createLog()
+  const replica = { peer: self, store: store.hardState.storeId }
+  restoreRegistry(table, { meshId: key, replica, logs: imported, succeeds, isComplete })
+  const term = firstOf(table.lostOrdinals.length)
+  const hardState = (log: LogKey, logClass: LogHardState['class'], ordinal: number): LogHardState => ({
+    key: log,
+    class: logClass,
+    ordinal,
+  })
+  const logs = [...table.journals.values()].map((each) => hardState(each.key, 'journal', each.ordinal))
+  for (const block of snapshotBlocks(table, { encode, decode })) await store.append(key, block)
+  const pointer: Pointer = {
+    term,
+    writer: bootId(self, randomId),
+    key,
+    replicas: [replica],
+    parent: null,
+    lineage: NO_ANCESTORS,
+    meshId: key,
+    rescues: table.lostOrdinals.map(() => key),
+    addresses: {},
+  }
+  const all = [hardState(key, 'registry', term), ...logs]
+  await store.persist({ pointer, logs: Object.fromEntries(all.map((each) => [each.key, each])) })
+  return {
+    peerId: self,
+    meshId: key,
+    at,
+    actors: livingIn(table.shards.values().filter(isCounted)),
+    ...(lacks.length > 0 && { lacks }),
+  }
+}

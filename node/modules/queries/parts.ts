@@ -1,0 +1,31 @@
+// What the feeds and indexes of one peer share.
+
+import type { LogStore } from '../../../checkpoint/store/port.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { Elsewhere } from '../../kernel/activation/elsewhere.ts'
+import type { ActorTurns } from '../../kernel/activation/turns.ts'
+import type { CallServices } from '../../kernel/call/call-services.ts'
+import type { Hosting, PeerParts } from '../../kernel/host/hosting.ts'
+import type { PastLogs } from '../past/history/past-logs.ts'
+import type { BootRequests } from './boot-requests.ts'
+import type { Readers } from './readers.ts'
+
+export interface QueryParts extends PeerParts, Pick<CallServices, 'closed' | 'checkOpen'> {
+  readonly store: LogStore
+  readonly pastLogs: PastLogs
+  readonly hosting: () => Hosting
+  readonly requests: BootRequests
+  readonly readers: Readers
+  /** A single peer answers many reads from memory. A loop of them would never let the event loop come round. */
+  readonly turns: ActorTurns
+  readonly elsewhere: Elsewhere
+  /** The actors of the type with the lowest names. */
+  readonly firstActors: (type: string, limit: number) => Promise<readonly ActorKey[]>
+}
+
+/** Pauses between attempts: a registry lags by milliseconds, and a failover takes about a second. */
+export const RETRY_MS = [5, 500] as const
+/** For a request that waits for nothing but a disk or a quorum. */
+export const ANSWER_MS = 3000
+/** After failures for this long, a watch is not live any more. */
+export const STALE_MS = 2000

@@ -1,0 +1,221 @@
+// Indexes, change feeds and migrations on one peer (ADRs 0061 and 0070).
+
+import type { SortedTable } from '../../../checkpoint/store/sorted-table.ts'
+import { MemoryTable } from '../../../checkpoint/store/sorted-table.ts'
+import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import type { ActorClass } from '../../api/actor.ts'
+import { BadInputError } from '../../api/errors.ts'
+import type { Change, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../../api/indexes.ts'
+import { outside } from '../../api/running-call.ts'
+import type { WatchState } from '../../api/watch.ts'
+import { Elsewhere } from '../../kernel/activation/elsewhere.ts'
+import type { Indexing } from '../../kernel/activation/services.ts'
+import { ActorTurns } from '../../kernel/activation/turns.ts'
+import type { Kernel } from '../../kernel/kernel.ts'
+import type { Module } from '../../kernel/module.ts'
+import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import { pollUntil, within } from '../../ports/timing.ts'
+import type { Past } from '../past/past.ts'
+import { Inputs } from '../watches/inputs.ts'
+import type { FollowedInput, Relay } from '../watches/reader.ts'
+import type { Follower } from '../watches/subscription.ts'
+import { CHANGES } from '../watches/watch-frames.ts'
+import type { Watches } from '../watches/watches.ts'
+import { BootRequests } from './boot-requests.ts'
+import { type ChangeReader, changesOf, type Followed, type RelayedPass, readerOf } from './changes.ts'
+import { cursorOf } from './cursor.ts'
+import { FeedService } from './feed-service.ts'
+import { IndexClient } from './index-client.ts'
+import { isLive } from './index-hosts.ts'
+import { type InvokeIndex, makeIndexRef, queriedIndex, queriedType } from './index-ref.ts'
+import { IndexService } from './index-service.ts'
+import { Migrator } from './migrator.ts'
+import type { QueryParts } from './parts.ts'
+import { RangeCache } from './range-cache.ts'
+import { RangeReads } from './range-reads.ts'
+import { Readers } from './readers.ts'
+import { movesFrom } from './row-moves.ts'
+import { readStates } from './state-reads.ts'
+import { followState, type WatchedState } from './state-watch.ts'
+import { Trials } from './trials.ts'
+import { UniqueValues } from './unique-values.ts'
+
+/** Enough for some thousand states. */
+const FINISH_MS = 1500
+
+/** An older reader gets what an older peer would: downgraded states, to which the index functions here do not apply. */
+function inVersion<Named extends Pick<Followed, 'info'>>(named: Named, version: number | undefined): Named {
+  const { info } = named
+  if (info === undefined || version === undefined || version === info.version) return named
+  if (version < info.version) return { ...named, info: { ...info, version, indexes: [] } }
+  throw new BadInputError(
+    `this process has version ${version} of ${info.name}, but the one that runs the actors has version ${info.version}. Deploy this release first, or read the states by a method`,
+  )
+}
+
+export interface QueriesOptions {
+  /** For the rows of the app's indexes. Default: a table in memory. */
+  readonly rows?: SortedTable
+  readonly harness?: { readonly invokeIndex: (invoke: InvokeIndex) => InvokeIndex }
+}
+
+export class Queries implements Module {
+  readonly provides: NonNullable<Module['provides']>
+  readonly replicas: IndexService
+  readonly indexing: Indexing
+  readonly ranges: RangeReads
+  readonly migrator: Migrator
+  readonly trials: Trials
+  readonly #parts: QueryParts
+  #watches = 0
+
+  constructor(
+    kernel: Kernel,
+    past: Past,
+    watches: Watches,
+    { rows = new MemoryTable(), harness }: QueriesOptions,
+  ) {
+    const init = past.parts
+    const parts: QueryParts = {
+      ...init,
+      firstActors: async (type, limit) => {
+        const { actors, unreadable } = await kernel.directory.list({ prefix: `${type}/`, after: '', limit })
+        if (actors.length === 0 && unreadable.length > 0) throw new Error(unreadable.join('; '))
+        return actors.map(({ key }) => key)
+      },
+      elsewhere: new Elsewhere(init),
+      readers: new Readers(),
+      turns: new ActorTurns(init.clock, init.pause),
+      requests: new BootRequests(init.mesh, init.clock),
+    }
+    this.#parts = parts
+    this.replicas = new IndexService(parts, new RangeCache(rows, init.limits.cacheBytes / 2))
+    new FeedService(parts)
+    this.migrator = new Migrator(parts)
+    this.trials = new Trials(parts, this.replicas)
+    const unique = new UniqueValues(parts)
+    this.ranges = new RangeReads(parts)
+    this.indexing = {
+      ranges: this.ranges,
+      moves: (actor, before, after) => movesFrom(parts, actor, before)(after),
+      claim: (...claim) => outside(() => unique.claim(...claim)),
+    }
+    init.mesh.onWay((peer, way) => parts.requests.wayChanged(peer, way))
+    this.provides = {
+      index: ((type: string | ActorClass, name: string) => {
+        const invoke = this.index(type, name)
+        return makeIndexRef(harness?.invokeIndex(invoke) ?? invoke)
+      }) as IndexOf,
+      states: this.states,
+      changes: (type, options) => this.changes(type, options),
+    }
+    kernel.unhooked.indexing = this.indexing
+    kernel.unhooked.validateRanges = (...ranges) => this.ranges.validate(...ranges)
+    kernel.unhooked.inputs = () =>
+      new Inputs({
+        clock: init.clock,
+        followActor: (...followed) => watches.subscriptions.follow(...followed),
+        followIndex: ({ type, index, selection, cut }, listener, relay) =>
+          this.index(type, index).follow(selection, listener, relay, cut),
+        followState: ({ actor, info, cut }, ...watcher) => {
+          const target = kernel.target(typeOfActor(actor), nameOfActor(actor))
+          const followChanges = (hear: Follower['hear']) =>
+            watches.subscriptions.follow(target, CHANGES, hear, { onCost: undefined })
+          return this.followState({ actor, info, cut, followChanges }, ...watcher)
+        },
+      })
+  }
+
+  /** Throws BadInputError. Here and below, `version` is that of the reader's class, if that is in an attached process. */
+  index(given: string | ActorClass, index: string, version?: number): IndexClient {
+    const nextId = (): string => `${this.#parts.mesh.boot} ${this.#watches++}`
+    return new IndexClient(
+      { ...this.#parts, ranges: this.ranges },
+      inVersion(queriedIndex(this.#parts.types, given, index), version),
+      nextId,
+    )
+  }
+
+  /** Throws BadInputError. */
+  changes(
+    given: string | ActorClass,
+    options: ChangesOptions = {},
+    version?: number,
+    relayed?: RelayedPass,
+  ): AsyncIterable<Change> {
+    return changesOf(this.#parts, inVersion(this.#followed(given), version), options, relayed)
+  }
+
+  async readStates(
+    given: string | ActorClass,
+    names: Iterable<string>,
+    options: QueryOptions = {},
+    version?: number,
+  ) {
+    return readStates(this.#parts, inVersion(this.#followed(given), version), names, options)
+  }
+
+  readonly states = ((given: string | ActorClass, names: Iterable<string>, options?: QueryOptions) =>
+    this.readStates(given, names, options)) as StatesOf
+
+  /** For an input of live queries. */
+  followState(
+    of: Omit<WatchedState, 'followed'> & Pick<Followed, 'info'>,
+    listener: (state: WatchState<unknown>) => void,
+    relay: Relay,
+  ): FollowedInput {
+    const { type, info = of.info } = this.#followed(typeOfActor(of.actor))
+    const followed = { type, info, isUntyped: of.info === undefined }
+    return followState(this.#parts, { ...of, followed }, listener, relay)
+  }
+
+  #followed(given: string | ActorClass): Followed {
+    return { ...queriedType(this.#parts.types, given), isUntyped: typeof given === 'string' }
+  }
+
+  /** For a declared consumer. */
+  reader(info: TypeInfo, after: string | undefined): ChangeReader {
+    const start = after === undefined ? undefined : cursorOf(after)
+    return readerOf(this.#parts, { type: info.name, info, isUntyped: false }, start)
+  }
+
+  /** Whether a watch or a feed may lack a change, although no message is on its way. */
+  get isBehind(): boolean {
+    return this.#parts.readers.behind > 0 || this.replicas.isBehind
+  }
+
+  /** Whether states are being converted, or rows built or verified, and that waits for no peer. */
+  get isUpgrading(): boolean {
+    return this.migrator.isBusy || this.replicas.isBusy
+  }
+
+  /**
+   * Before a planned stop. The next release may be unable to make the rows of a state. And on the only host, it may raise a
+   * version before the last one has given its fields to all states.
+   */
+  async beforeHandOver(): Promise<void> {
+    const { mesh, clock, closed } = this.#parts
+    const hosts = [...(mesh.registry?.peers.values() ?? [])].filter(
+      (peer) => peer.canHost && isLive(mesh.registry!, peer),
+    )
+    if (hosts.length !== 1) return
+    await pollUntil(clock, () => !this.migrator.isBusy, FINISH_MS, closed)
+    await within(clock, this.replicas.catchUp(), FINISH_MS, undefined)
+  }
+
+  registryChanged(): void {
+    this.#parts.requests.registryChanged()
+    this.replicas.registryChanged()
+    this.migrator.registryChanged()
+  }
+
+  mayMove(actor: ActorKey): boolean {
+    return this.migrator.mayMove(actor)
+  }
+
+  stop(): void {
+    this.replicas.stop()
+    this.migrator.stop()
+    this.#parts.requests.stop()
+  }
+}

@@ -1,0 +1,348 @@
+// The requests of the change feed, and those to the replicas of an index (ADR 0061).
+
+import type { Place } from '../../../checkpoint/records/records.ts'
+import {
+  amount,
+  bytes,
+  count,
+  flag,
+  list,
+  nullable,
+  object,
+  oneOf,
+  optional,
+  type Reader,
+  text,
+  tuple,
+  variants,
+} from '../../../checkpoint/shapes.ts'
+import type { ActorKey, BootId, LogKey } from '../../../mesh/ids.ts'
+import type { Ballot } from '../../../mesh/log-types.ts'
+import type { IndexStatus } from '../../api/indexes.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
+import { log, name, singleActor } from '../../driver/registry-shapes.ts'
+import type { Position, Selection } from '../../kernel/messages/selection.ts'
+
+/** A writer holds a {@link TAIL} with `after` for at most this long. So a reader soon notices that it is cut off. */
+export const TAIL_WAIT_MS = 3000
+/** A replica holds a {@link QUERY} with `watch` for at most this long. So it forgets watches that have ended. */
+export const WATCH_WAIT_MS = 30_000
+/** Names in one {@link STATES}. Making their rows takes a few milliseconds. */
+export const NAMES_PER_BATCH = 128
+export const MOST_ROWS = 1000
+/** Of one query. Each costs a read of the table. */
+export const MOST_PREFIXES = 1000
+
+const place = tuple<Place>(count, count)
+
+/** What the header of a block says about a record. `entry` is its number there. */
+export type Mention = readonly [
+  actor: ActorKey,
+  epoch: number,
+  incarnation: number,
+  sequence: number,
+  block: number,
+  entry: number,
+  changedAt?: Place,
+]
+
+const mentions = list(tuple<Mention>(singleActor, count, count, count, count, count, optional(place)))
+
+export interface ScanRequest {
+  readonly journal: LogKey
+  readonly type: string
+  readonly from: number
+  readonly to: number
+}
+
+export interface Scanned {
+  /** The blocks up to this one were read: at least one. */
+  readonly to: number
+  /** The last record of each name in them, in their order. */
+  readonly mentions: readonly Mention[]
+}
+
+/** To a replica of a journal. */
+export const SCAN = requestType(
+  'scan',
+  object<ScanRequest>({ journal: log, type: name, from: count, to: count }),
+  object<Scanned>({ to: count, mentions }),
+)
+
+/** All of the journals that were opened before `next`. Of those in `partial`, only what lies before that offset. */
+export type Cut = readonly [next: number, partial: readonly (readonly [ordinal: number, offset: number])[]]
+export const cut = tuple<Cut>(count, list(place))
+
+/**
+ * What a reader wants of each actor. For all but `stored`, the owner first brings the state to the shape of its own class.
+ *
+ * - `stored`: the state as it is.
+ * - `converted`: nothing more.
+ * - `states`: the state. `version` is that of the reader's class, if it has named one.
+ * - `read`: the same as a call would see it: after the outcome of a transaction, and in that version, if the class can make it.
+ * - `rows`: the rows in these indexes, and the state if the reader's class could make better ones.
+ *
+ * With `cut`, the actor is wanted as it was before the transactions from that stamp on (watches/cuts.ts).
+ */
+export type Wanted =
+  | { readonly kind: 'stored' }
+  | { readonly kind: 'converted' }
+  | { readonly kind: 'states'; readonly version?: number | undefined }
+  | { readonly kind: 'read'; readonly version?: number | undefined; readonly cut?: number | undefined }
+  | {
+      readonly kind: 'rows'
+      readonly version: number
+      readonly indexes: readonly (readonly [name: string, definition: string])[]
+      readonly cut?: number | undefined
+    }
+
+const wanted = variants<Wanted, 'kind'>('kind', {
+  stored: {},
+  converted: {},
+  states: { version: optional(count) },
+  read: { version: optional(count), cut: optional(count) },
+  rows: { version: count, indexes: list(tuple(name, name)), cut: optional(count) },
+})
+
+export interface StatesRequest {
+  /** With the epochs of their shards. */
+  readonly actors: readonly (readonly [actor: ActorKey, epoch: number])[]
+  /** Leaves out the names whose newest record is in `cut`, but in another journal or from the block `at` on. */
+  readonly unless?: { readonly cut: Cut; readonly at: Place } | undefined
+  readonly want: Wanted
+  readonly isBackground: boolean
+}
+
+const actors: Reader<StatesRequest['actors']> = list(tuple(singleActor, count), NAMES_PER_BATCH)
+
+/** To the owner of the names. The answer has the first few, at least one. */
+export const STATES = requestType(
+  'states',
+  object<StatesRequest>({
+    actors,
+    unless: optional(object<NonNullable<StatesRequest['unless']>>({ cut, at: place })),
+    want: wanted,
+    isBackground: flag,
+  }),
+  bytes,
+)
+
+export interface TailRequest {
+  readonly journal: LogKey
+  readonly type: string
+  /** Changes of the type that a relaxed checkpoint has deferred are written first. */
+  readonly flush?: boolean
+  /** The answer waits until a block from this one on has a record of the type. */
+  readonly after?: number
+  /** Asks for the changes from that block on, too. `known`: the reader has all states as of this cut. */
+  readonly changes?: { readonly from: number; readonly known: Cut; readonly want: Wanted } | undefined
+}
+
+export interface Tail {
+  /** The acknowledged blocks. */
+  readonly length: number
+  /** Those from this one on have no record of the type. */
+  readonly ofType: number
+  /** For `changes`, if the writer has them in memory: what a {@link SCAN} would give. */
+  readonly mentions?: readonly Mention[] | undefined
+  /** With those: the first few actors that have changed, and the answer to a {@link STATES} for them. */
+  readonly states?: readonly [actors: StatesRequest['actors'], answer: Uint8Array] | undefined
+}
+
+/** To the writer of an open journal. */
+export const TAIL = requestType(
+  'tail',
+  object<TailRequest>({
+    journal: log,
+    type: name,
+    flush: optional(flag),
+    after: optional(count),
+    changes: optional(object<NonNullable<TailRequest['changes']>>({ from: count, known: cut, want: wanted })),
+  }),
+  object<Tail>({
+    length: count,
+    ofType: count,
+    mentions: optional(mentions),
+    states: optional(tuple<NonNullable<Tail['states']>>(actors, bytes)),
+  }),
+)
+
+/** To an owner of the type's shards: a digest of the fields of its class. */
+export const SHAPE = requestType('shape', object<{ readonly type: string }>({ type: name }), name)
+
+/** An actor that the asker's transaction has changed, with the encoded entries that it has there. */
+export type OwnRows = readonly [name: string, entries: Uint8Array]
+
+/** What a query has if it is a part of a transaction. */
+export interface OfTransaction {
+  /** All rows have to be from this definition. Default: the replica's. */
+  readonly definition?: string | undefined
+  /** These count in place of the stored rows of their actors. */
+  readonly own: readonly OwnRows[]
+}
+
+export interface QueryRequest {
+  readonly type: string
+  readonly index: string
+  /** Names of actors whose last rows are wanted, because none can be made any more. */
+  readonly kept?: readonly string[] | undefined
+  /** Without it, and without names, only the status is wanted. */
+  readonly selection?: Selection | undefined
+  readonly transaction?: OfTransaction | undefined
+  /** The answer waits until its result has another digest than `seen`, or the same watch asks again. */
+  readonly watch?: { readonly id: string; readonly seen: string } | undefined
+  /** The rows are wanted as they were before the transactions from this stamp on (watches/cuts.ts). */
+  readonly cut?: number | undefined
+}
+
+/** The two lowest names for each sortable key that has any. One of them may be the asker's. */
+export type NamesByKey = readonly (readonly [key: string, names: readonly string[]])[]
+
+/** The encoded entries of an actor, with the definition of the index that has made them. */
+export type KeptRows = readonly [definition: string, entries: Uint8Array]
+
+export interface QueryAnswer extends IndexStatus {
+  /** For `kept`: the rows of each, or null. It ends early if they are large. */
+  readonly kept?: readonly (KeptRows | null)[]
+  /** With a page: the names of its order, for its cursor. */
+  readonly orders?: readonly number[]
+  /** With a page that has not reached the end of its selection: the position of the first row after it. */
+  readonly following?: Position | undefined
+  /** This replica may have other keys than that of the page before had. */
+  readonly isReordered?: boolean
+  /** The result is left out, because the watch has it already. */
+  readonly isSeen?: boolean
+  /** An encoded page, count or page of counts, if the index is ready. */
+  readonly result?: Uint8Array
+  /** Tells which transactions the result has (watches/recent-commits.ts). Missing if that is not known. */
+  readonly committed?: number | undefined
+  /** About how long the replica has worked for it. */
+  readonly costMs?: number
+}
+
+export const MOST_ORDERS = 5
+export const orderNames = list(count, MOST_ORDERS)
+const bound = text(4096)
+export const position = tuple<Position>(bound, bound)
+/** A key has up to 1,000 characters. */
+const MOST_PARTS = 1000
+const namesByKey = list(tuple<NamesByKey[number]>(bound, list(text())))
+
+const selection = object<Selection>({
+  states: optional(flag),
+  kind: oneOf('page', 'count', 'counts', 'groups'),
+  prefixes: list(bound, MOST_PREFIXES),
+  from: bound,
+  to: bound,
+  types: optional(list(name, MOST_PARTS)),
+  reverse: flag,
+  after: optional(position),
+  orders: optional(orderNames),
+  limit: count,
+})
+
+/** The rows that a query has depended on. Without `definition`, the asker's class lacks the index. */
+export interface ReadRange {
+  readonly index: string
+  readonly definition?: string | undefined
+  readonly selection: Selection
+}
+
+export const readRange = object<ReadRange>({ index: name, definition: optional(name), selection })
+
+export const QUERY = requestType(
+  'query',
+  object<QueryRequest>({
+    type: name,
+    index: name,
+    kept: optional(list(text(), NAMES_PER_BATCH)),
+    selection: optional(selection),
+    transaction: optional(
+      object<OfTransaction>({ definition: optional(name), own: list(tuple<OwnRows>(text(), bytes)) }),
+    ),
+    watch: optional(object<NonNullable<QueryRequest['watch']>>({ id: name, seen: name })),
+    cut: optional(count),
+  }),
+  object<QueryAnswer>({
+    ready: flag,
+    progress: amount(1),
+    rows: count,
+    why: text(),
+    duplicates: optional(list(list(text()))),
+    outdated: optional(count),
+    failed: optional(count),
+    failures: optional(list(object({ name: text(), why: text() }))),
+    kept: optional(list(nullable(tuple<KeptRows>(name, bytes)))),
+    orders: optional(orderNames),
+    following: optional(position),
+    isReordered: optional(flag),
+    isSeen: optional(flag),
+    result: optional(bytes),
+    committed: optional(count),
+    costMs: optional(amount()),
+  }),
+)
+
+const ballot = object<Ballot>({ n: count, boot: text<BootId>() })
+
+export interface ClaimRequest {
+  readonly type: string
+  /** A unique one. */
+  readonly index: string
+  /** That of the actor. */
+  readonly name: string
+  /** The index cannot read its present state. */
+  readonly isRepair: boolean
+  /** Sortable keys, for which the asker has noted its intent. */
+  readonly keys: readonly string[]
+  /** The definition that has made them. */
+  readonly definition: string
+  /** The highest ballot that the asker has promised for this index. */
+  readonly promised?: Ballot | undefined
+  /** A digest of the owners of the type's shards, as the asker knows them. */
+  readonly placement: string
+}
+
+export interface Ruling {
+  /** Why the index cannot tell yet; otherwise empty. */
+  readonly why: string
+  /** The actors that have the keys. */
+  readonly holders: NamesByKey
+  /** Those that are about to take them. */
+  readonly rivals: NamesByKey
+}
+
+/** From the owner of an actor to a replica of the index (ADR 0062). */
+export const CLAIM = requestType(
+  'claim',
+  object<ClaimRequest>({
+    type: name,
+    index: name,
+    name: text(),
+    isRepair: flag,
+    keys: list(bound, MOST_ROWS),
+    definition: name,
+    promised: optional(ballot),
+    placement: name,
+  }),
+  object<Ruling>({ why: text(), holders: namesByKey, rivals: namesByKey }),
+)
+
+export interface IntentsRequest extends Pick<ClaimRequest, 'type' | 'index'> {
+  /** No later boot of the peer may answer in its place. */
+  readonly boot: BootId
+  readonly ballot: Ballot
+}
+
+export interface Intents {
+  /** The ballot of the request, unless the owner has promised a higher one. */
+  readonly promised: Ballot
+  readonly intents: NamesByKey
+}
+
+/** From that replica to the owners of the type's shards: which keys their actors are about to take. */
+export const INTENTS = requestType(
+  'intents',
+  object<IntentsRequest>({ boot: text<BootId>(), type: name, index: name, ballot }),
+  object<Intents>({ promised: ballot, intents: namesByKey }),
+)

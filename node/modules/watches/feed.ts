@@ -1,0 +1,223 @@
+// The results of one method with one list of arguments, at the actor's host. All peers that watch it share them.
+
+import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { growthOf } from '../../../checkpoint/records/growth.ts'
+import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import { difference, encodePatch } from '../../kernel/draft/diff.ts'
+import { overlap, type Place } from '../../kernel/draft/footprint.ts'
+import type { Done } from '../../kernel/execute/executor.ts'
+import { tooLarge } from '../../kernel/execute/method-errors.ts'
+import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
+import type { TraceHeaders } from '../../ports/tracing.ts'
+import type { AsOfCut } from './recent-commits.ts'
+import { digestOfValue, withPatch } from './values.ts'
+import type { InputValue, Query } from './watch-frames.ts'
+
+/** One result, as watchers have it. */
+export class Edition {
+  /** Undefined if only its digest is known. */
+  #content: { readonly value: unknown } | undefined
+  #digest: string | undefined
+  /** The patches from earlier editions, while a watcher has one of these. Undefined: they are equal. */
+  readonly #patches = new WeakMap<Edition, Uint8Array | undefined>()
+
+  constructor(known: { readonly value: unknown } | string) {
+    if (typeof known === 'string') this.#digest = known
+    else this.#content = known
+  }
+
+  get content(): { readonly value: unknown } | undefined {
+    return this.#content
+  }
+
+  get digest(): string {
+    this.#digest ??= digestOfValue(this.#content!.value)
+    return this.#digest
+  }
+
+  /** Frees the memory of the value. */
+  forget(): void {
+    this.#digest = this.digest
+    this.#content = undefined
+  }
+
+  followedBy(patch: Uint8Array, makeRef: MakeRef): Edition {
+    const next = new Edition({ value: withPatch(this.#content!.value, patch, makeRef) })
+    next.#patches.set(this, patch)
+    return next
+  }
+
+  /** For a watcher that has `base`: one patch, however much it has missed. Undefined if it needs none. */
+  patchFrom(base: Edition | undefined): Uint8Array | undefined | 'forgotten' {
+    if (base === this) return undefined
+    if (base?.content === undefined || this.#content === undefined) {
+      if (base?.digest !== undefined && base.digest === this.digest) return undefined
+      return this.#content === undefined ? 'forgotten' : encode([VALUE, this.#content.value])
+    }
+    if (!this.#patches.has(base)) {
+      const patch = difference(base.content.value, this.#content.value)
+      this.#patches.set(base, patch && encode(patch))
+    }
+    return this.#patches.get(base)
+  }
+}
+
+/** What a run of the method has given, and the record of the state on which it ran. */
+export type Result = { readonly record: number } & (
+  | { readonly edition: Edition }
+  | { readonly error: ErrorFrame }
+)
+
+export interface FeedLimits {
+  readonly maxBytes: number
+  readonly makeRef: MakeRef
+}
+
+export class Feed implements Query {
+  readonly method: string
+  readonly args: Uint8Array
+  readonly depth: number | undefined
+  readonly cut: number | undefined
+  readonly #limits: FeedLimits
+  /** The actor does not exist. */
+  readonly #isAbsent: boolean
+  /** The method may have crashed a host or a thread, so its next run gets a poison check (poison-checks.ts). */
+  isSuspect = false
+  /** The trace of the watcher that causes the next run. */
+  trace: TraceHeaders | undefined
+  /** How long the last run took, with comparing and encoding its result. */
+  ranMs = 0
+  /** About the encoded size of the newest value. */
+  bytes = 0
+  /** The same when it was last known exactly. */
+  #measured = 0
+  readonly #resized: (feed: Feed) => void
+  /** The newest result, which may not be durable yet. */
+  newest: Result | undefined
+  /** The newest durable one. */
+  shown: Result | undefined
+  /** Tells which transactions the actor had in the newest run, and which the shown result has (recent-commits.ts). */
+  readonly committed = { newest: 0, shown: 0 }
+  /**
+   * The newest value as the method returned it. It has parts of the held state, and so has the next one: whatever has not
+   * changed is the very same object, and is not compared.
+   */
+  #returned: { readonly value: unknown; readonly copy: StateCopy; readonly record: number } | undefined
+  /** What the last run has read, if that is known. */
+  #reads: Place | undefined
+
+  constructor(
+    { method, args, depth, cut }: Query,
+    limits: FeedLimits,
+    isAbsent: boolean,
+    resized: (feed: Feed) => void,
+  ) {
+    this.#resized = resized
+    this.depth = depth
+    this.cut = cut
+    this.#isAbsent = isAbsent
+    this.method = method
+    this.args = args
+    this.#limits = limits
+  }
+
+  /** An error is its last result. */
+  get hasFailed(): boolean {
+    return this.newest !== undefined && 'error' in this.newest
+  }
+
+  /** The record of the state that it holds. */
+  get heldRecord(): number | undefined {
+    return this.#returned?.record
+  }
+
+  dependsOn(changed: Place): boolean {
+    return this.#reads === undefined || overlap(this.#reads, changed)
+  }
+
+  /** Takes the result of a run on `copy`, before that can change. Throws UnserialisableValue or TooLargeError. */
+  take(done: Done, record: number, copy: StateCopy, { committed, image }: AsOfCut): void {
+    const isAbsent = image ? image.absence !== undefined : this.#isAbsent
+    const isEncoded = done.result.length > 0
+    const result = isEncoded ? decodeUser(done.result, this.#limits.makeRef) : done.value
+    const value = this.depth ? ({ value: result, isAbsent } satisfies InputValue) : result
+    const edition = this.#editionOf(value)
+    this.letGo()
+    if (!isEncoded) this.#returned = { value, copy: copy.hold(), record }
+    this.#reads = done.reads
+    this.committed.newest = committed
+    if (edition !== this.#edition) this.newest = { edition, record }
+    this.#resized(this)
+  }
+
+  /** The method has thrown. For the input of a live query, that is a value [input-outlasts-errors]. */
+  threw(error: ErrorFrame, record: number, committed: number): void {
+    this.committed.newest = committed
+    if (!this.depth) return this.fail(error, record)
+    this.letGo()
+    this.#reads = undefined
+    this.newest = { edition: new Edition({ value: { error } satisfies InputValue }), record }
+    this.#measure(encode(error))
+    this.#resized(this)
+  }
+
+  /** Ends its watches. */
+  fail(error: ErrorFrame, record: number): void {
+    this.letGo()
+    this.#reads = undefined
+    this.newest = { error, record }
+  }
+
+  /** Lets go of the actor's state. */
+  letGo(): void {
+    this.#returned?.copy.letGo()
+    this.#returned = undefined
+  }
+
+  /** Lets go of the value, too. */
+  forget(): void {
+    this.letGo()
+    this.#reads = undefined
+    this.#edition?.forget()
+    this.bytes = 0
+    this.#resized(this)
+  }
+
+  get #edition(): Edition | undefined {
+    return this.newest !== undefined && 'edition' in this.newest ? this.newest.edition : undefined
+  }
+
+  #editionOf(value: unknown): Edition {
+    const { makeRef } = this.#limits
+    const last = this.#edition
+    if (last?.content === undefined)
+      return new Edition({
+        value: decodeUser(this.#measure(this.#within(encodeUser(value, 'result'))), makeRef),
+      })
+    const before = (this.#returned ?? last.content).value
+    const patch = difference(before, value)
+    if (patch === undefined) return last
+    const next = last.followedBy(this.#encoded(before, patch), makeRef)
+    this.bytes += growthOf(before, patch)
+    // The errors of these estimates would add up.
+    if (Math.abs(this.bytes - this.#measured) > this.#measured / 2) this.#measure(encode(next.content!.value))
+    return next
+  }
+
+  #measure(value: Uint8Array): Uint8Array {
+    this.bytes = this.#measured = value.length
+    return value
+  }
+
+  #encoded(before: unknown, patch: Patch): Uint8Array {
+    return this.#within(encodePatch(before, patch, 'result'))
+  }
+
+  #within(bytes: Uint8Array): Uint8Array {
+    const { maxBytes } = this.#limits
+    if (bytes.length > maxBytes) throw tooLarge('result', bytes.length, maxBytes)
+    return bytes
+  }
+}

@@ -1,0 +1,185 @@
+// The watches of all actors of one host: which stream a frame belongs to, who may begin one, and when it is forgotten.
+// watched-actor.ts has the rules for what is sent.
+
+import type { ActorKey, BootId } from '../../../mesh/ids.ts'
+import type { BootEntry } from '../../../mesh/registry/types.ts'
+import { OverloadedError } from '../../api/errors.ts'
+import { toFrame } from '../../kernel/messages/remote-error.ts'
+import type { ActorEntry } from '../../kernel/type/actor-entry.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Debounce } from '../../ports/timing.ts'
+import type { FeedLimits } from './feed.ts'
+import type { LiveQueryParts } from './live-query.ts'
+import { NOBODY } from './presence.ts'
+import { type GotFrame, isPresence, type ToHost, type ToWatcher, type WatchFrame } from './watch-frames.ts'
+import { WatchMemory } from './watch-memory.ts'
+import { type Stream, type Watchable, WatchedActor } from './watched-actor.ts'
+
+/** The heartbeat interval. All watches share one quorum confirmation. A watcher stays `live` if it misses one beat. */
+const BEAT_MS = 2000
+/** A watcher answers each beat. Beats are counted, not seconds, because a pause of this process is not its silence. */
+const SILENT_BEATS = 8
+/** A larger update is not resent while its link has a queue, because it may still be in there. */
+const LARGE_BYTES = 64 * 1024
+
+/** The way back to a watching peer. */
+export interface Back {
+  readonly watcher: BootId
+  readonly send: (frame: ToWatcher) => void
+  /** Bytes that wait for its link. */
+  readonly queued: () => number
+}
+
+export interface HostedWatchesInit extends FeedLimits, LiveQueryParts {
+  readonly clock: Clock
+  /** The most distinct watches of one actor, and also the most presences. */
+  readonly watchLimit: number
+  readonly watchBytes: number
+  /** Resolves with the actor's entry, or why the watcher has to try again. Rejects if the method cannot be watched. */
+  readonly admit: (frame: WatchFrame) => Promise<ActorEntry | string>
+  readonly watchable: (entry: ActorEntry) => Watchable
+  /** Undefined if the registry here does not have the boot yet, or not any more. */
+  readonly statusOf: (watcher: BootId) => BootEntry['status'] | undefined
+}
+
+export class HostedWatches {
+  readonly #init: HostedWatchesInit
+  readonly #actors = new Map<ActorKey, WatchedActor>()
+  readonly #streams = new Map<string, Stream>()
+  /** Streams whose watcher was in the registry, which can forget a boot before `check` has seen it dead. */
+  readonly #known = new WeakSet<Stream>()
+  /** By token: the newest frames of the streams whose actors are being looked for. */
+  readonly #waiting = new Map<string, WatchFrame>()
+  readonly #beats: Debounce
+  readonly #memory: WatchMemory
+  #numbers = 0
+
+  constructor(init: HostedWatchesInit) {
+    this.#init = init
+    this.#memory = new WatchMemory(init.watchBytes)
+    this.#beats = new Debounce(init.clock, BEAT_MS, () => this.#beat())
+  }
+
+  /** The number of streams. */
+  get size(): number {
+    return this.#streams.size
+  }
+
+  /** See {@link LiveQuery.isBehind}. */
+  get isBehind(): boolean {
+    return this.#actors.values().some(({ isBehind }) => isBehind)
+  }
+
+  /** Undefined if nobody watches the actor. */
+  of(
+    actor: ActorKey,
+  ):
+    | Pick<
+        WatchedActor,
+        'changed' | 'patching' | 'recorded' | 'check' | 'catchingUp' | 'passivated' | 'hasQueries'
+      >
+    | undefined {
+    return this.#actors.get(actor)
+  }
+
+  presentAt(actor: ActorKey): ReadonlyMap<string, unknown> {
+    return this.#actors.get(actor)?.attendance.present ?? NOBODY
+  }
+
+  receive(frame: ToHost, back: Back): void {
+    const stream = this.#streams.get(frame.token)
+    this.#waiting.delete(frame.token)
+    if (frame.kind === 'unwatch') return stream?.actor.remove(stream)
+    if (stream !== undefined) return this.#heard(stream, frame, back)
+    if (frame.kind === 'watch') return void this.#begin(frame, back)
+    back.send({ kind: 'over', token: frame.token, why: 'its host has forgotten this watch' })
+  }
+
+  /** Ends the streams of actors that are not served here any more, and those of lost peers. */
+  check(): void {
+    for (const stream of [...this.#streams.values()]) {
+      const status = this.#init.statusOf(stream.watcher)
+      if (status === 'live') this.#known.add(stream)
+      else if (status !== undefined || this.#known.has(stream)) stream.actor.remove(stream)
+    }
+    for (const actor of [...this.#actors.values()]) actor.check()
+  }
+
+  async #begin(frame: WatchFrame, back: Back): Promise<void> {
+    const { send, watcher } = back
+    const { token } = frame
+    this.#waiting.set(token, frame)
+    try {
+      const entry = await this.#init.admit(frame)
+      if (this.#waiting.get(token) !== frame) return
+      this.#waiting.delete(token)
+      if (typeof entry === 'string') return send({ kind: 'over', token, why: entry })
+      const actor = this.#watched(entry)
+      if (actor.size >= this.#init.watchLimit && !actor.has(frame)) throw tooMany(entry.key, actor.size)
+      if (isPresence(frame) && actor.attendance.size >= this.#init.watchLimit)
+        throw crowded(entry.key, actor.attendance.size)
+      const stream = actor.add(frame, { send, watcher })
+      this.#actors.set(entry.key, actor)
+      this.#streams.set(token, stream)
+      if (this.#init.statusOf(watcher) !== undefined) this.#known.add(stream)
+      this.#beats.ask()
+      actor.ask(stream, frame)
+    } catch (error) {
+      this.#waiting.delete(token)
+      // A transaction may have stopped the actor.
+      const { committed } = this.#init.commits.asOf(frame.actor, undefined)
+      send({ kind: 'over', token, why: '', error: toFrame(error), ...(frame.depth && { committed }) })
+    }
+  }
+
+  #watched(entry: ActorEntry): WatchedActor {
+    const known = this.#actors.get(entry.key)
+    if (known?.check() === true) return known
+    return new WatchedActor({
+      ...this.#init,
+      entry,
+      actor: this.#init.watchable(entry),
+      memory: this.#memory,
+      nextNumber: () => ++this.#numbers,
+      ended: (stream) => this.#ended(stream),
+    })
+  }
+
+  #heard(stream: Stream, frame: WatchFrame | GotFrame, { send, queued }: Back): void {
+    const got = frame.kind === 'got' ? frame.n : 0
+    const { actor, underWay } = stream
+    if (got === stream.sent) stream.underWay = undefined
+    else if (got !== underWay?.after) {
+      // A stale acknowledgement. If it is repeated, the watcher follows an earlier stream with this token, so end this one.
+      if (frame.again !== true || got === 0) return
+      actor.remove(stream)
+      return send({ kind: 'over', token: stream.token, why: 'its host has forgotten this watch' })
+    } else if (frame.again && ((underWay.patch?.length ?? 0) < LARGE_BYTES || queued() === 0)) send(underWay)
+    stream.silentBeats = 0
+    actor.ask(stream, frame)
+    actor.tell(stream)
+  }
+
+  #ended({ token, actor }: Stream): void {
+    this.#streams.delete(token)
+    if (actor.size === 0) this.#actors.delete(actor.entry.key)
+    if (this.#streams.size === 0) this.#beats.stop()
+  }
+
+  #beat(): void {
+    this.#beats.ask()
+    for (const stream of [...this.#streams.values()])
+      if (++stream.silentBeats > SILENT_BEATS) stream.actor.remove(stream)
+    for (const actor of [...this.#actors.values()]) void actor.beat()
+  }
+}
+
+const tooMany = (actor: ActorKey, watches: number): OverloadedError =>
+  new OverloadedError(
+    `${actor} has ${watches} different watches, which is its limit. Close those that nobody needs, or let watchers share one: equal method and arguments count once`,
+  )
+
+const crowded = (actor: ActorKey, presences: number): OverloadedError =>
+  new OverloadedError(
+    `${actor} has ${presences} presences, which is its limit. Spread them over several actors`,
+  )

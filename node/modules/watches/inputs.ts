@@ -1,0 +1,282 @@
+// The inputs of the live queries on this peer (live-query.ts). An input is one call, query or read of a state, which a
+// watch keeps fresh. All queries with an equal read share it, so an author has one stream, however many lists show her.
+//
+// - [input-outlasts-errors] An error is an outcome like a value, because the query may catch it. The host sends the errors
+//   of a method, and the absence of an actor, as values. If a watch ends all the same, the input begins another: at once
+//   if it had a value, as at a deletion, and otherwise after a pause, or when somebody needs a fresh outcome.
+
+import { encode } from '../../../checkpoint/records/codec.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { ActorDiedError, NotFoundError } from '../../api/errors.ts'
+import type { WatchState } from '../../api/watch.ts'
+import type { Target } from '../../kernel/call/target.ts'
+import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
+import type { Selection } from '../../kernel/messages/selection.ts'
+import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Debounce } from '../../ports/timing.ts'
+import type { FollowedInput, Relay } from './reader.ts'
+import { type Commits, LIVE_MS } from './subscription.ts'
+import { type InputValue, keyOfQuery, type Query } from './watch-frames.ts'
+
+/** As often as a beat, so an input that is refused costs no more frames than one that is watched. */
+const AGAIN_MS = 2000
+/**
+ * What an input costs the mesh beside its method: to begin its watch, to ask for a fresh outcome, and for each heartbeat. With
+ * small methods, that is nearly all. Without a price, a user could keep the hosts busy by opening and refreshing large lists.
+ */
+export const INPUT_COST_MS = { begin: 0.25, ask: 0.05, beat: 0.02 } as const
+
+/** What the watch of an input weighs, as if it were a part of its encoded outcome. */
+const WATCH_BYTES = 2048
+
+type Listener = (state: WatchState<unknown>) => void
+
+export interface InputsInit {
+  readonly clock: Clock
+  readonly followActor: (target: Target, query: Query, listener: Listener, relay: Relay) => FollowedInput
+  readonly followIndex: (of: SelectedIndex, listener: Listener, relay: Relay) => FollowedInput
+  readonly followState: (of: SelectedState, listener: Listener, relay: Relay) => FollowedInput
+}
+
+export interface SelectedState extends Pick<Query, 'cut'> {
+  readonly actor: ActorKey
+  readonly info: TypeInfo | undefined
+}
+
+export interface SelectedIndex extends Pick<Query, 'cut'> {
+  readonly type: string
+  readonly index: string
+  readonly selection: Selection
+}
+
+/** Where an input comes from. */
+export interface Source extends Pick<Query, 'cut'> {
+  /** The same for equal reads. */
+  readonly key: string
+  readonly title: string
+  /** The same read at that cut. Its input has only one outcome. */
+  readonly at: (cut: number) => Source
+  readonly follow: (listener: Listener, relay: Relay) => FollowedInput
+  readonly valueOf: (watched: unknown) => InputValue
+  /** The value for a watch that is refused because its actor does not exist. Default: that error. */
+  readonly ifAbsent?: InputValue
+}
+
+/** What a read gives. */
+export interface Outcome extends Commits {
+  /** The encoded result, so that each run gets a copy that it may change. For an error, what tells it from others. */
+  readonly bytes: Uint8Array
+  readonly error?: ErrorFrame
+  /** A stand-in has answered. */
+  readonly isAbsent?: boolean
+}
+
+/** A query, as one of its inputs knows it. */
+export interface InputUser {
+  changed(): void
+  /** {@link Input.isLive} has changed. */
+  liveChanged(): void
+  pay(ms: number): void
+}
+
+interface Ask {
+  readonly user: InputUser
+  readonly resolve: () => void
+}
+
+export class Inputs {
+  readonly #init: InputsInit
+  readonly #all = new Map<string, Input>()
+
+  constructor(init: InputsInit) {
+    this.#init = init
+  }
+
+  ofActor(target: Target, query: Query): Source {
+    return {
+      key: `${target.key.length}:${target.key}${keyOfQuery(query)}`,
+      title: `${target.key}.${query.method}`,
+      cut: query.cut,
+      at: (cut) => this.ofActor(target, { ...query, cut }),
+      follow: (listener, relay) => this.#init.followActor(target, query, listener, relay),
+      valueOf: (watched) => watched as InputValue,
+    }
+  }
+
+  ofIndex(selected: SelectedIndex): Source {
+    return {
+      key: JSON.stringify(selected),
+      title: `${selected.type}.indexes.${selected.index}`,
+      cut: selected.cut,
+      at: (cut) => this.ofIndex({ ...selected, cut }),
+      follow: (listener, relay) => this.#init.followIndex(selected, listener, relay),
+      valueOf: (value) => ({ value }),
+    }
+  }
+
+  ofState(selected: SelectedState): Source {
+    const { actor, info, cut } = selected
+    return {
+      key: JSON.stringify([actor, info?.version, cut]),
+      title: `the state of ${actor}`,
+      cut,
+      at: (cut) => this.ofState({ ...selected, cut }),
+      follow: (listener, relay) => this.#init.followState(selected, listener, relay),
+      valueOf: (value) => ({ value }),
+      ifAbsent: { value: { state: undefined, unfit: undefined } },
+    }
+  }
+
+  /** The user has to wait for {@link Input.fresh} before it takes the first outcome. */
+  join(source: Source, user: InputUser): Input {
+    const input =
+      this.#all.get(source.key) ?? new Input(source, this.#init.clock, () => this.#all.delete(source.key))
+    this.#all.set(source.key, input)
+    input.users.add(user)
+    return input
+  }
+}
+
+export class Input {
+  readonly users = new Set<InputUser>()
+  outcome: Outcome | undefined
+  /** False while the outcome may be old. */
+  isLive = true
+  readonly source: Source
+  readonly #ended: () => void
+  readonly #again: Debounce
+  /** Runs while a watch has no first value. */
+  readonly #late: Debounce
+  #following: FollowedInput | undefined
+  /** Those whose request is under way. Undefined if none is. */
+  #asked: Ask[] | undefined
+  /** Those who came after it had left. They share the next one. */
+  #waiting: Ask[] = []
+  /** Those of its own inputs, if it is a live query itself. */
+  #inputBytes = 0
+
+  constructor(source: Source, clock: Clock, ended: () => void) {
+    this.source = source
+    this.#ended = ended
+    this.#again = new Debounce(clock, AGAIN_MS, () => this.#begin())
+    this.#late = new Debounce(clock, LIVE_MS, () => this.#setLive(false))
+  }
+
+  get bytesPerUser(): number {
+    return Math.ceil((WATCH_BYTES + (this.outcome?.bytes.length ?? 0) + this.#inputBytes) / this.users.size)
+  }
+
+  get isAsking(): boolean {
+    return this.#asked !== undefined
+  }
+
+  /** For a query that waits for it. */
+  get why(): string {
+    const why = this.#following?.why() || 'it has not answered'
+    return typeof why === 'string' ? `it waits for ${this.source.title}: ${why}` : why.message
+  }
+
+  /** Resolves when the outcome is as fresh as a read that begins now. Never if all users leave first. */
+  fresh(user: InputUser): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#waiting.push({ user, resolve }) === 1) queueMicrotask(() => this.#ask())
+    })
+  }
+
+  leave(user: InputUser): void {
+    this.users.delete(user)
+    const stays = (ask: Ask): boolean => ask.user !== user
+    this.#waiting = this.#waiting.filter(stays)
+    this.#asked = this.#asked?.filter(stays)
+    if (this.users.size > 0) return
+    this.#following?.stop()
+    this.#following = undefined
+    this.#again.stop()
+    this.#late.stop()
+    this.#ended()
+  }
+
+  #ask(): void {
+    if (this.#asked !== undefined || this.#waiting.length === 0) return
+    const following = this.#following
+    const isFinal = this.source.cut !== undefined && this.outcome !== undefined
+    if (following === undefined && !isFinal) return this.#begin()
+    this.#asked = this.#waiting.splice(0)
+    if (following === undefined) return this.#answered()
+    this.#charge(INPUT_COST_MS.ask)
+    void following.fresh().then(() => {
+      if (this.#following !== following) return
+      this.outcome = { ...this.outcome!, ...following.commits() } // A transaction need not change the value.
+      this.#answered()
+    })
+  }
+
+  /** The first value of a watch is as fresh as a read, so it serves all who wait now. */
+  #begin(): void {
+    let hasValue = false
+    const hear: Listener = ({ value, live, isOver, error }) => {
+      if (this.#following !== following) return
+      const commits = following.commits()
+      if (isOver || this.source.cut !== undefined) {
+        following.stop()
+        this.#following = undefined
+        if (hasValue) return this.#begin() // [input-outlasts-errors]
+        if (this.source.cut === undefined) this.#again.ask()
+      }
+      this.#take(isOver ? this.#refusal(error) : this.source.valueOf(value), commits)
+      this.#setLive(live || isOver)
+      if (hasValue) return
+      hasValue = true
+      this.#late.stop()
+      this.#answered()
+    }
+    this.#again.stop()
+    this.#late.ask()
+    this.#asked = [...(this.#asked ?? []), ...this.#waiting.splice(0)]
+    const onCost: Relay['onCost'] = (ms, inputBytes = this.#inputBytes) => {
+      this.#inputBytes = inputBytes
+      if (ms > 0) this.#charge(ms)
+    }
+    const following = this.source.follow(hear, { onCost })
+    this.#following = following
+    this.#charge(INPUT_COST_MS.begin)
+  }
+
+  #refusal(error: unknown): InputValue {
+    const isAbsent = error instanceof NotFoundError || error instanceof ActorDiedError
+    return (isAbsent && this.source.ifAbsent) || { error: toFrame(error) }
+  }
+
+  #answered(): void {
+    for (const { resolve } of this.#asked ?? []) resolve()
+    this.#asked = undefined
+    this.#ask()
+  }
+
+  #take(given: InputValue, commits: Commits): void {
+    const [before, next] = [this.outcome, { ...outcomeOf(given), ...commits }]
+    const isAlike = before?.isAbsent === next.isAbsent && !before?.error === !next.error
+    const isSame = before !== undefined && isAlike && Buffer.compare(before.bytes, next.bytes) === 0
+    this.outcome = isSame ? { ...before, ...commits } : next
+    if (!isSame) for (const user of this.users) user.changed()
+  }
+
+  #setLive(isLive: boolean): void {
+    if (isLive === this.isLive) return
+    this.isLive = isLive
+    for (const user of [...this.users]) user.liveChanged()
+  }
+
+  /** Those who have asked pay alone, or one query could use up the budgets of all that share its input. */
+  #charge(ms: number): void {
+    const payers = this.#asked?.length ? this.#asked.map(({ user }) => user) : [...this.users]
+    for (const payer of payers) payer.pay(ms / payers.length)
+  }
+}
+
+function outcomeOf(given: InputValue): Omit<Outcome, keyof Commits> {
+  if (!('error' in given)) return { bytes: encode(given.value), isAbsent: given.isAbsent === true }
+  const { error } = given
+  return { bytes: encode([error.name, error.message, error.code, error.data]), error }
+}

@@ -1,0 +1,168 @@
+// What one run of a watched method reads of other actors and of indexes. Its calls and queries come here instead of
+// leaving the peer, and are answered from inputs (inputs.ts).
+
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { CallCancelledError, ReentrantCallError, TooLargeError } from '../../api/errors.ts'
+import { outside } from '../../api/running-call.ts'
+import { notFound } from '../../kernel/call/call-errors.ts'
+import { Cancellation } from '../../kernel/call/cancellation.ts'
+import type { WatchedReads } from '../../kernel/call/scope.ts'
+import type { Target } from '../../kernel/call/target.ts'
+import { fromFrame } from '../../kernel/messages/remote-error.ts'
+import type { Selection } from '../../kernel/messages/selection.ts'
+import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import type { FeedLimits } from './feed.ts'
+import type { Input, Inputs, Outcome, Source } from './inputs.ts'
+import type { SharedStopwatch } from './stopwatch.ts'
+import type { Query } from './watch-frames.ts'
+
+/** Enough for the largest page of an index, with a few reads for each row. Each may cost a stream. */
+const MOST_INPUTS = 5000
+/** Confirming a result asks all queries below it, so its cost grows quickly with their depth. */
+const MOST_DEPTH = 8
+
+/** What the runs of one host share. */
+export interface ReadingParts extends Pick<FeedLimits, 'makeRef'> {
+  readonly inputs: Inputs
+  readonly stopwatch: SharedStopwatch
+  /** Resolves when the event loop has time for a run that has waited. */
+  readonly turn: () => Promise<void>
+}
+
+/** An input, as one query holds it from run to run. */
+export interface HeldInput {
+  readonly input: Input
+  /** Resolves when the query may take its outcome [first-value-is-fresh]. Undefined after that. */
+  joining: Promise<void> | undefined
+}
+
+export interface AtCut {
+  readonly cut: number
+  /** By the keys of their inputs. Undefined if the query follows no inputs, because it is itself read at that cut. */
+  readonly known?: ReadonlyMap<string, Outcome>
+}
+
+export interface ReadingInit {
+  readonly parts: ReadingParts
+  /** The watched method, for errors. */
+  readonly title: string
+  /** See {@link Query.depth}. */
+  readonly depth: number
+  /** If the run reads at a cut: its stamp, and the outcomes that are known to be of that cut. */
+  readonly atCut: AtCut | undefined
+  readonly hold: (source: Source) => HeldInput
+  /** The run may take long. Can be called again. */
+  readonly detach: () => void
+}
+
+export class Reading implements WatchedReads {
+  /** Cancelled if nobody needs the result any more. */
+  readonly cancellation = new Cancellation()
+  /** The keys of the inputs that it has asked for, with the outcomes that it has got. */
+  readonly outcomes = new Map<string, Outcome | undefined>()
+  waiting = 0
+  /** The method has returned a promise, or has read an input. */
+  isDetached = false
+  readonly #init: ReadingInit
+  readonly #rejections = new Set<(error: Error) => void>()
+  #isRunning = false
+  #ranMs = 0
+  #stop: (() => number) | undefined
+
+  constructor(init: ReadingInit) {
+    this.#init = init
+  }
+
+  get cut(): number | undefined {
+    return this.#init.atCut?.cut
+  }
+
+  /** Call it when the method begins. */
+  begin(): void {
+    this.#isRunning = true
+    this.#time()
+  }
+
+  /** Returns the milliseconds that the method has taken, without those for which it has waited for inputs. */
+  end(): number {
+    this.#isRunning = false
+    this.#time()
+    return this.#ranMs
+  }
+
+  cancel(): void {
+    this.cancellation.cancel()
+    if (!this.#isRunning) return // Nobody would catch the errors of reads that the method has not awaited.
+    for (const reject of this.#rejections) reject(this.#cancelled())
+  }
+
+  readonly detach = (): void => {
+    this.isDetached = true
+    this.#init.detach()
+  }
+
+  async call(target: Target, query: Query, mustExist: boolean): Promise<Uint8Array> {
+    const { parts, title, depth } = this.#init
+    // [depth-breaks-cycles]
+    if (depth >= MOST_DEPTH)
+      throw new ReentrantCallError(
+        `${title} reads ${target.key}.${query.method}, but is itself read through ${depth} watched methods, which is the limit. They may read each other in a circle. Let one method walk through the actors in a loop`,
+      )
+    const outcome = await this.#read(parts.inputs.ofActor(target, { ...query, depth: depth + 1 }))
+    if (mustExist && outcome.isAbsent) throw notFound(target.key, target.info?.creates ?? new Set())
+    return outcome.bytes
+  }
+
+  async select(type: string, index: string, selection: Selection): Promise<Uint8Array> {
+    return (await this.#read(this.#init.parts.inputs.ofIndex({ type, index, selection }))).bytes
+  }
+
+  async state(actor: ActorKey, info: TypeInfo | undefined): Promise<Uint8Array> {
+    return (await this.#read(this.#init.parts.inputs.ofState({ actor, info }))).bytes
+  }
+
+  async #read(source: Source): Promise<Outcome> {
+    const { parts, title, hold, atCut } = this.#init
+    const { outcomes } = this
+    if (this.cancellation.isCancelled) throw this.#cancelled()
+    if (outcomes.size >= MOST_INPUTS && !outcomes.has(source.key))
+      throw new TooLargeError(
+        `${title} is watched, and makes more than ${MOST_INPUTS} different calls and queries. Watch one page at a time, or keep what it needs in the values of an index`,
+      )
+    this.detach()
+    outcomes.set(source.key, outcomes.get(source.key))
+    if (atCut?.known) hold(source) // The query needs its changes after the cut.
+    const known = atCut?.known?.get(source.key)
+    const held = known ? undefined : hold(atCut ? source.at(atCut.cut) : source)
+    if (held?.joining !== undefined) await this.#wait(held.joining)
+    const outcome = outcomes.get(source.key) ?? known ?? held!.input.outcome!
+    outcomes.set(source.key, outcome)
+    if (outcome.error !== undefined) throw fromFrame(outcome.error, parts.makeRef)
+    return outcome
+  }
+
+  async #wait(joining: Promise<void>): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    this.#rejections.add(reject)
+    this.waiting++
+    this.#time()
+    outside(() => void joining.then(this.#init.parts.turn).then(resolve))
+    try {
+      await promise
+    } finally {
+      this.#rejections.delete(reject)
+      this.waiting--
+      this.#time()
+    }
+  }
+
+  #time(): void {
+    this.#ranMs += this.#stop?.() ?? 0
+    this.#stop = this.#isRunning && this.waiting === 0 ? this.#init.parts.stopwatch.start() : undefined
+  }
+
+  #cancelled(): Error {
+    const message = `nobody needs this run of ${this.#init.title} any more. End the method`
+    return new CallCancelledError(message, { executed: 'no' })
+  }
+}

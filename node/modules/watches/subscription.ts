@@ -1,0 +1,380 @@
+// One watch (actor, method and arguments), shared by all its readers on this peer. It has one stream from the actor's host
+// at a time, and opens another at each new owner. An "ask" is a numbered request for a provably fresh value.
+//
+// - [values-never-go-back] Only the current stream counts, and of it only the next update in sequence. Its host
+//   has at least the records of all earlier hosts. So values never go back, unless records were lost: that counts as a
+//   restart.
+// - [first-value-is-fresh] A follower gets nothing before the host has answered an ask that left after it came. The method
+//   runs for that ask, because it may read the clock. So the first value is as fresh as a read, even if others have
+//   watched for long.
+// - [live-needs-proof] A watch is live only while the host proves again and again that it has the newest value
+//   [fresh-needs-confirmation]. Otherwise an old value looks like the current one.
+// - [watch-targets-incarnation] With its first value, a watch belongs to one incarnation of the actor. Until the actor
+//   exists, a stand-in has the stream.
+
+import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
+import type { ShardEntry } from '../../../mesh/registry/types.ts'
+import { ActorDiedError } from '../../api/errors.ts'
+import type { WatchState } from '../../api/watch.ts'
+import { about } from '../../kernel/call/call-errors.ts'
+import type { CallServices } from '../../kernel/call/call-services.ts'
+import { locate, notConnected } from '../../kernel/call/locate.ts'
+import { PAUSE_MOST_MS } from '../../kernel/call/outage.ts'
+import type { Target } from '../../kernel/call/target.ts'
+import { fromFrame } from '../../kernel/messages/remote-error.ts'
+import { isStandIn } from '../../kernel/type/actor-entry.ts'
+import { Backoff, Debounce } from '../../ports/timing.ts'
+import type { TraceHeaders } from '../../ports/tracing.ts'
+import { digestOfValue, nextValue } from './values.ts'
+import type { Announcement, Query, ToHost, ToWatcher, UpdateFrame } from './watch-frames.ts'
+
+/** Silence is counted in ticks, because a pause of this process is not the host's fault. */
+export const TICK_MS = 500
+/** A beat comes every 2 s. After 3 s, a frame may be lost. */
+const AGAIN_TICKS = 6
+const LIVE_TICKS = 10
+export const LIVE_MS = LIVE_TICKS * TICK_MS
+const PAUSE_FIRST_MS = 10
+
+export const NOT_BEGUN: WatchState<never> = {
+  value: undefined,
+  hasValue: false,
+  live: false,
+  isOver: false,
+  error: undefined,
+  position: undefined,
+  restarts: 0,
+}
+
+/** Tells which transactions a result has. Two results have the same ones if both fields are equal (recent-commits.ts). */
+export interface Commits {
+  /** No lower than their commit stamps. Infinity if they are not known. */
+  readonly committed: number
+  /** Who has counted them. */
+  readonly by: string
+}
+
+export const NO_COMMITS: Commits = { committed: 0, by: '' }
+
+export interface Follower {
+  /** Gets its share of the time that the method has taken. */
+  readonly onCost: ((ms: number, inputBytes?: number) => void) | undefined
+  hear(state: WatchState<unknown>): void
+  /** The subscription has failed, but perhaps on an older state than this follower may see [first-value-is-fresh]. */
+  missed(): void
+}
+
+export interface SubscriptionInit {
+  readonly services: CallServices
+  readonly target: Target
+  readonly query: Query
+  /** For a presence: its newest value. */
+  readonly present: (() => Announcement) | undefined
+  readonly trace: TraceHeaders | undefined
+  /** False if the peer cannot be reached. `isLate`: it was sent before. */
+  readonly send: (to: PeerId, frame: ToHost, isLate: boolean) => boolean
+  /** The subscriptions of this peer, by the tokens of their streams. */
+  readonly streams: Map<string, Subscription>
+  readonly ended: () => void
+}
+
+interface Stream {
+  readonly token: string
+  readonly owner: BootId
+  readonly shard: ShardEntry
+  /** The number of the last update; 0 before the first. */
+  got: number
+}
+
+export class Subscription {
+  /** Those in the value, or in the error with which it has ended. */
+  commits = NO_COMMITS
+  readonly #init: SubscriptionInit
+  /** With the ask that each needs [first-value-is-fresh]. */
+  readonly #followers = new Map<Follower, number>()
+  /** The pending `fresh()` promises, by ask, and who waits for each. */
+  readonly #asks = new Map<number, PromiseWithResolvers<void> & { readonly by: Set<Follower> }>()
+  readonly #pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
+  readonly #retry: Debounce
+  #state: WatchState<unknown> = NOT_BEGUN
+  #stream: Stream | undefined
+  /** Where the value comes from. */
+  #origin: (Pick<UpdateFrame, 'record' | 'losses'> & { readonly incarnation: number }) | undefined
+  /** The value's digest, for opening a new stream. Empty: a patch did not fit, so the whole value is needed. */
+  #digest: string | undefined
+  /** What the registry said at the last look. */
+  #seen: ShardEntry | undefined
+  #asked = 0
+  #answered = 0
+  /** The last ask for which the method has to run. */
+  #mustRun = 0
+  #ticksSinceUpdate = 0
+  #ticksSinceProof = 0
+  #isSuspect = false
+  #isLookingUp = false
+  #why = 'its host has not answered'
+  /** What the host of the present stream has said since its last proof. */
+  #hostsWhy: string | undefined
+
+  constructor(init: SubscriptionInit) {
+    this.#init = init
+    this.#retry = new Debounce(init.services.clock, 0, () => this.#look())
+  }
+
+  /** Why it waits, for errors. */
+  get why(): string {
+    return this.#hostsWhy ?? this.#why
+  }
+
+  add(follower: Follower): void {
+    this.#followers.set(follower, this.#asked + 1)
+    void this.fresh(follower, true)
+  }
+
+  remove(follower: Follower): void {
+    if (this.#followers.delete(follower) && this.#followers.size === 0) this.end(undefined)
+  }
+
+  /** Resolves when the value is as fresh as a read that begins now, or at the end. Concurrent calls share an ask. */
+  fresh(follower: Follower, mustRun: boolean): Promise<void> {
+    if (this.#state.isOver) return Promise.resolve()
+    const ask = this.#asked + 1
+    if (mustRun) this.#mustRun = ask
+    if (!this.#asks.has(ask)) {
+      this.#asks.set(ask, { ...Promise.withResolvers(), by: new Set() })
+      if (this.#answered === this.#asked) queueMicrotask(() => this.#ask())
+    }
+    const { promise, by } = this.#asks.get(ask)!
+    by.add(follower)
+    return promise
+  }
+
+  registryChanged(): void {
+    const shard = this.#init.services.mesh.registry?.shards.of(this.#init.target.key)
+    if (shard === undefined || shard !== this.#seen) this.#look()
+  }
+
+  /** Frames to and from that peer may be lost. */
+  wayChanged(peer: PeerId): void {
+    if (this.#stream !== undefined && peerOfBoot(this.#stream.owner) === peer) this.#send(true)
+  }
+
+  tick(): void {
+    if (++this.#ticksSinceUpdate % AGAIN_TICKS === 0) this.#send(true)
+    if (++this.#ticksSinceProof >= LIVE_TICKS && this.#state.live) this.#publish({ live: false }) // [live-needs-proof]
+  }
+
+  hear(frame: ToWatcher): void {
+    const stream = this.#stream!
+    if (frame.kind === 'waiting') {
+      this.#hostsWhy = frame.why
+      if (this.#state.live) this.#publish({ live: false }) // [live-needs-proof]
+    } else if (frame.kind === 'over') {
+      this.#charge(frame.costUs)
+      if (frame.error) this.commits = { committed: frame.committed ?? 0, by: stream.owner }
+      if (frame.error?.code === 'NOT_FOUND' && frame.error.kind === 'mesh' && this.#origin)
+        return this.end(wasDeleted(this.#init.target)) // [watch-targets-incarnation]
+      if (frame.error !== undefined) return this.end(fromFrame(frame.error, this.#init.services.makeRef))
+      this.#leave()
+      this.#wait(frame.why)
+    } else if (frame.after === stream.got) this.#take(frame, stream) // [values-never-go-back]
+  }
+
+  /** `error`: undefined if nobody follows any more. */
+  end(error: unknown): void {
+    if (this.#state.isOver) return
+    this.#leave()
+    this.#retry.stop()
+    this.#init.ended()
+    const late = [...this.#followers].filter(([, ask]) => ask > Math.max(1, this.#answered))
+    for (const [follower] of late) this.#followers.delete(follower)
+    this.#answered = Number.POSITIVE_INFINITY
+    this.#publish({ live: false, isOver: true, error: about(this.#init.target.key, error) as Error })
+    for (const [follower] of late) follower.missed()
+    for (const { resolve } of this.#asks.values()) resolve()
+  }
+
+  #ask(): void {
+    if (this.#state.isOver || !this.#asks.has(this.#asked + 1)) return
+    if (this.#stream === undefined) this.#look()
+    else this.#send(false)
+  }
+
+  /** Begins a stream if there is none to the actor's current owner. */
+  #look(): void {
+    if (this.#state.isOver) return
+    const { services, target } = this.#init
+    const located = locate(services.mesh, target.key)
+    this.#seen = located.shard
+    if (located.kind === 'owner') this.#open(located.owner, located.shard)
+    else if (located.kind === 'nowhere') this.#wait(located.why)
+    else if (this.#origin !== undefined)
+      this.end(wasDeleted(target)) // [watch-targets-incarnation]
+    else void this.#awaitOwner()
+  }
+
+  #open(owner: BootId, shard: ShardEntry): void {
+    const last = this.#stream
+    if (last?.owner === owner && last.shard.epoch === shard.epoch) return
+    this.#isSuspect ||= last?.got === 0 && last.shard.restarts !== shard.restarts
+    this.#leave()
+    this.#stream = { token: this.#init.services.exchange.token(), owner, shard, got: 0 }
+    this.#init.streams.set(this.#stream.token, this)
+    this.#ticksSinceUpdate = 0
+    this.#send(false)
+  }
+
+  async #awaitOwner(): Promise<void> {
+    if (this.#isLookingUp) return
+    this.#isLookingUp = true
+    const { services, target } = this.#init
+    try {
+      const why = await services.unused.place(target, this.#init.query.method)
+      this.#isLookingUp = false
+      if (why === '') this.#look()
+      else this.#wait(why)
+    } catch (error) {
+      this.end(error)
+    }
+  }
+
+  #wait(why: string): void {
+    this.#why = why
+    if (!this.#state.isOver) this.#retry.ask(this.#pause.next())
+  }
+
+  #leave(): void {
+    if (this.#stream === undefined) return
+    const { token, owner } = this.#stream
+    this.#stream = undefined
+    this.#hostsWhy = undefined
+    this.#init.streams.delete(token)
+    this.#init.send(peerOfBoot(owner), { kind: 'unwatch', token }, false)
+  }
+
+  /** Opens the stream, or acknowledges its last update. At most one ask is in flight, to limit the host's load. */
+  #send(isAgain: boolean): void {
+    if (this.#stream === undefined) return
+    const { services, target, query, trace, send, present } = this.#init
+    const { token, owner, shard, got } = this.#stream
+    if (this.#answered === this.#asked && this.#asks.has(this.#asked + 1)) this.#asked++
+    const asking = {
+      token,
+      ask: this.#asked,
+      ...(this.#mustRun > this.#answered && { run: true as const }),
+      ...(isAgain && { again: true as const }),
+      ...(present && (got === 0 || this.#answered < this.#asked) && { present: present() }),
+    }
+    if (got === 0 && this.#state.hasValue) this.#digest ??= digestOfValue(this.#state.value)
+    const frame: ToHost =
+      got > 0
+        ? { kind: 'got', ...asking, n: got }
+        : {
+            kind: 'watch',
+            ...asking,
+            ...query,
+            actor: target.key,
+            epoch: shard.epoch,
+            init: target.init,
+            ...(this.#digest && { digest: this.#digest }),
+            ...(this.#isSuspect && { isSuspect: true as const }),
+            ...(trace && !this.#state.hasValue && { trace }),
+          }
+    const isSent = send(peerOfBoot(owner), frame, isAgain)
+    this.#why = isSent ? 'its host has not answered' : notConnected(services.mesh, owner)
+  }
+
+  /** In microtasks, because a follower may leave at that, or throw. */
+  #charge(us: number | undefined, pays = (_follower: Follower): boolean => true): void {
+    if (us === undefined) return
+    const payers = [...this.#followers.keys()].filter(pays)
+    for (const { onCost } of payers) if (onCost) queueMicrotask(() => onCost(us / 1000 / payers.length))
+  }
+
+  #take(update: UpdateFrame, stream: Stream): void {
+    this.#charge(update.costUs)
+    if (update.inputBytes !== undefined) {
+      const share = update.inputBytes / this.#followers.size
+      for (const { onCost } of this.#followers.keys()) if (onCost) queueMicrotask(() => onCost(0, share))
+    }
+    this.#charge(update.askedUs, (follower) =>
+      this.#asks.entries().some(([ask, { by }]) => ask <= (update.fresh ?? 0) && by.has(follower)),
+    )
+    const origin = this.#origin ?? update
+    // An actor that has lost all its records begins as a new incarnation, although nobody has deleted it.
+    if (origin.incarnation !== update.incarnation && origin.losses === update.losses)
+      return this.end(wasDeleted(this.#init.target)) // [watch-targets-incarnation]
+    const before = this.#state
+    let { value } = before
+    try {
+      if (update.patch !== undefined) value = nextValue(value, update.patch, this.#init.services.makeRef)
+    } catch {
+      this.#digest = ''
+      this.#leave()
+      return this.#wait('a change did not fit the value that this peer has')
+    }
+    const { incarnation, record, losses, fresh, isQuery } = update
+    const kind = isQuery && { isQuery }
+    const { epoch } = stream.shard
+    const isRestart = stream.got === 0 && this.#hasLost(update)
+    const isNew = !before.hasValue || isRestart || !Object.is(value, before.value)
+    if (isNew || stream.got === 0)
+      this.#origin = isStandIn(update) ? undefined : { incarnation, record, losses }
+    this.commits = { committed: update.committed ?? 0, by: stream.token }
+    stream.got = update.n
+    this.#digest = undefined
+    this.#isSuspect = false
+    this.#ticksSinceUpdate = 0
+    this.#pause.reset()
+    const answered = this.#answered
+    if (fresh !== undefined) {
+      this.#ticksSinceProof = 0
+      this.#hostsWhy = undefined
+      this.#answered = Math.max(answered, Math.min(fresh, this.#asked))
+    }
+    this.#send(false)
+    const live = before.live || fresh !== undefined
+    const position = `${incarnation}.${epoch}.${record}`
+    if (isNew)
+      this.#publish({
+        value,
+        hasValue: true,
+        live,
+        position,
+        restarts: before.restarts + Number(isRestart),
+        ...kind,
+      })
+    else if (live !== before.live || (isQuery && !before.isQuery)) this.#publish({ live, ...kind })
+    else if (this.#answered > answered) this.#tell(answered)
+    for (const [ask, { resolve }] of this.#asks) {
+      if (ask > this.#answered) return
+      this.#asks.delete(ask)
+      resolve()
+    }
+  }
+
+  /** [values-never-go-back]. `losses` counts only accepted losses. A power failure of most replicas can also lose records. */
+  #hasLost({ record, losses }: UpdateFrame): boolean {
+    return this.#origin !== undefined && (losses !== this.#origin.losses || record < this.#origin.record)
+  }
+
+  #publish(change: Partial<WatchState<unknown>>): void {
+    this.#state = { ...this.#state, ...change }
+    this.#tell(0)
+  }
+
+  /** Tells the followers that needed a later ask than that, and have got it [first-value-is-fresh]. */
+  #tell(answered: number): void {
+    const state = this.#state
+    for (const [follower, ask] of this.#followers)
+      if (ask > answered && ask <= this.#answered) follower.hear(state)
+  }
+}
+
+const wasDeleted = ({ key }: Target): ActorDiedError =>
+  new ActorDiedError(
+    `${key} was stopped or deleted while it was watched. A new watch shows the present actor of this name`,
+    {
+      executed: 'no',
+    },
+  )

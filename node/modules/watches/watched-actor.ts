@@ -1,0 +1,548 @@
+// The watches of one incarnation, at its host (ADR 0037). After a change it runs the watched methods on the newest
+// state, waits until that state is durable, and sends each watching peer what it lacks. An asynchronous method runs beside
+// these passes (live-query.ts).
+//
+// - [watch-only-committed] No result leaves before the record of its state is acknowledged. So no failover takes a
+//   value back. Even an update without a result, as that of a presence, names the incarnation, and waits for its creation.
+// - [one-pass-at-a-time] One pass runs at a time, on states that only move forward, and another follows if anything
+//   changed after it began. So values never go back, and the newest arrives.
+// - [passes-are-throttled] A pass begins at most every 20 ms, and runs each method with equal arguments once. Otherwise
+//   watchers take the time of calls.
+// - [unread-change-runs-nothing] A pass skips a method if its last run has read nothing that has changed since.
+// - [one-update-in-flight] A stream has at most one update in flight. The next one has all that happened
+//   meanwhile, as one patch.
+// - [fresh-needs-confirmation] An update is `fresh` only if, after the watcher's request ("ask") arrived, this peer still
+//   served the actor, a quorum confirmed its journal, and all earlier changes were shown. A stream begins with such an
+//   update, and gets one at each heartbeat.
+// - [watch-lets-actor-sleep] A watch does not prevent passivation, and holds no state afterwards. Only a change, a new
+//   watcher or `fresh()` wakes the actor. A live query keeps its own actor awake while there is memory, but none that it reads.
+
+import { decodePatch } from '../../../checkpoint/records/codec.ts'
+import type { BootId } from '../../../mesh/ids.ts'
+import { OverloadedError } from '../../api/errors.ts'
+import { outside } from '../../api/running-call.ts'
+import { Footprint } from '../../kernel/draft/footprint.ts'
+import { tooLarge } from '../../kernel/execute/method-errors.ts'
+import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
+import { type ActorEntry, isStandIn } from '../../kernel/type/actor-entry.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { sleep } from '../../ports/timing.ts'
+import { Edition, Feed, type FeedLimits } from './feed.ts'
+import { LiveQuery, type LiveQueryParts, PASS_MS, type QueryOwner, type WatchWork } from './live-query.ts'
+import { Attendance } from './presence.ts'
+import {
+  type GotFrame,
+  isPresence,
+  keyOfQuery,
+  runsMethod,
+  type ToWatcher,
+  type UpdateFrame,
+  type WatchFrame,
+} from './watch-frames.ts'
+import type { WatchMemory } from './watch-memory.ts'
+
+/** A smaller cost gets no update of its own, and waits for the next beat. */
+const NOTABLE_COST_MS = 10
+/** Skipped feeds hold old states. Those with still older ones let go, and compare their next results by content. */
+const MOST_OLD_STATES = 2
+
+/** What watches need of the actor at its host. */
+export interface Watchable {
+  /** False once another peer may have the actor, or soon will. */
+  isServed(): boolean
+  /** Its deletion has begun. */
+  isEnding(): boolean
+  /**
+   * Starts the actor if necessary, and does the work when reads may run. Rejects if the actor ends here first. `init`: the
+   * arguments for the constructor of a stand-in.
+   */
+  read(work: WatchWork, init: Uint8Array | undefined): Promise<void>
+  /** If the actor has voted in a transaction: resolves when it has the outcome. */
+  decided(): Promise<void> | undefined
+  /**
+   * Resolves when replicas have said, after this call, that this boot's journal is not sealed, and when the actor's creation
+   * is durable.
+   */
+  confirm(): Promise<void>
+  /** See {@link UpdateFrame.losses}. */
+  losses(): number
+}
+
+/** One peer's watch. */
+export interface Stream {
+  readonly token: string
+  readonly watcher: BootId
+  readonly send: (frame: ToWatcher) => void
+  readonly actor: WatchedActor
+  readonly feed: Feed
+  /** What the watcher has, once it has got all updates. */
+  base: Edition | undefined
+  /** The number of the last update; 0 before the first. */
+  sent: number
+  /** That update, until the watcher acknowledges it [one-update-in-flight]. */
+  underWay: UpdateFrame | undefined
+  /** The highest ask that has arrived. */
+  asked: number
+  /** An ask for which the next update is fresh [fresh-needs-confirmation]. */
+  proven: number | undefined
+  /** The highest ask that has ever been proven; -1 before the first. */
+  answered: number
+  /** The highest ask that its live query has been given. */
+  passedOn: number
+  /** Its share of the runs since the last update. */
+  costMs: number
+  /** The time of the work that was only asked for, until the next fresh update. */
+  askedMs: number
+  /** Beats since the watcher last said something. */
+  silentBeats: number
+}
+
+export interface WatchedActorInit extends FeedLimits, LiveQueryParts {
+  readonly entry: ActorEntry
+  readonly actor: Watchable
+  readonly clock: Clock
+  readonly memory: WatchMemory
+  readonly nextNumber: () => number
+  /** Called for each stream that ends. */
+  readonly ended: (stream: Stream) => void
+}
+
+export const NOT_HERE = 'it is not served by that peer at the moment'
+
+/** What the stream of a presence shows. */
+const NO_VALUE = new Edition('')
+
+const costOf = ({ costMs }: Stream) => costMs > 0 && { costUs: Math.ceil(costMs * 1000) }
+
+const takesTooMuch = (title: string, bytes: number): Error =>
+  new OverloadedError(
+    `the watches at the host of ${title} have filled their share of its memory, and this one was among the largest, with ${bytes} bytes in its value and inputs. Watch less at a time, let watchers share equal arguments, or raise memoryBytes`,
+  )
+
+export class WatchedActor {
+  readonly entry: ActorEntry
+  readonly attendance: Attendance
+  readonly #init: WatchedActorInit
+  /** The feeds that new watchers join, by their queries. */
+  readonly #feeds = new Map<string, Feed>()
+  readonly #streams = new Map<Feed, Set<Stream>>()
+  /** For each feed of a method. Most are never detached. */
+  readonly #queries = new Map<Feed, LiveQuery>()
+  readonly #owner: QueryOwner
+  /** The feeds for the next pass. */
+  readonly #stale = new Set<Feed>()
+  /** What has changed since the last pass began, so that a write need not look at the feeds. */
+  #changes: Footprint | undefined
+  /** Resolves when the changes so far are shown. Undefined if they are. */
+  #behind: PromiseWithResolvers<void> | undefined
+  /** The same for the changes before the running pass. */
+  #passing: PromiseWithResolvers<void> | undefined
+  /** From the first watch of a method. */
+  #standInArgs: Uint8Array | undefined
+  #isFollowing = false
+  #isBeating = false
+
+  constructor(init: WatchedActorInit) {
+    this.entry = init.entry
+    this.attendance = new Attendance(init.makeRef)
+    this.#init = init
+    this.#owner = {
+      ...init,
+      actor: init.entry.key,
+      read: async (work) => (this.check() ? init.actor.read(work, this.#standInArgs) : undefined),
+      confirm: () => this.#confirm(),
+      show: (feed, askedMs) => this.#show(feed, 0, askedMs),
+      charge: (feed, ms) => this.#charge(feed, ms),
+      resized: (feed) => this.#weigh(feed),
+      liveChanged: (feed) => void this.#prove([...(this.#streams.get(feed) ?? [])]),
+    }
+  }
+
+  /** The number of different queries. */
+  get size(): number {
+    return this.#streams.size
+  }
+
+  /** Resolves when all changes so far are shown, or nobody watches. Undefined if that is so now. */
+  get catchingUp(): Promise<void> | undefined {
+    return (this.#behind ?? this.#passing)?.promise
+  }
+
+  get hasQueries(): boolean {
+    return this.#queries.values().some(({ isDetached }) => isDetached)
+  }
+
+  get isBehind(): boolean {
+    return this.#queries.values().some(({ isBehind }) => isBehind)
+  }
+
+  has(frame: WatchFrame): boolean {
+    return this.#feeds.has(keyOfQuery(frame))
+  }
+
+  /** The caller has to {@link ask} for its first update. */
+  add(frame: WatchFrame, { watcher, send }: Pick<Stream, 'watcher' | 'send'>): Stream {
+    const key = keyOfQuery(frame)
+    let feed = this.#feeds.get(key)
+    if (feed === undefined || feed.hasFailed) {
+      feed = new Feed(frame, this.#init, isStandIn(this.entry), this.#owner.resized)
+      feed.isSuspect = frame.isSuspect === true
+      feed.trace = frame.trace
+      this.#feeds.set(key, feed)
+      this.#streams.set(feed, new Set())
+      if (runsMethod(feed)) {
+        this.#standInArgs ??= frame.init
+        this.#queries.set(feed, new LiveQuery(feed, this.#owner))
+      }
+      if (isPresence(feed)) feed.shown = { edition: NO_VALUE, record: 0 }
+      else this.#rerun(feed)
+    }
+    const stream: Stream = {
+      token: frame.token,
+      watcher,
+      send,
+      actor: this,
+      feed,
+      base: isPresence(feed) ? NO_VALUE : frame.digest === undefined ? undefined : new Edition(frame.digest),
+      sent: 0,
+      underWay: undefined,
+      asked: -1,
+      proven: undefined,
+      passedOn: -1,
+      answered: -1,
+      costMs: 0,
+      askedMs: 0,
+      silentBeats: 0,
+    }
+    this.#streams.get(feed)!.add(stream)
+    return stream
+  }
+
+  remove(stream: Stream): void {
+    const { feed } = stream
+    const streams = this.#streams.get(feed)
+    if (streams?.delete(stream) !== true) return
+    if (streams.size === 0) {
+      const key = keyOfQuery(feed)
+      if (this.#feeds.get(key) === feed) this.#feeds.delete(key)
+      this.#streams.delete(feed)
+      this.#init.memory.delete(feed)
+      this.#stale.delete(feed)
+      this.#queries.get(feed)?.stop()
+      this.#queries.delete(feed)
+      feed.letGo()
+    }
+    if (this.attendance.delete(stream)) this.#changing().addPresence()
+    this.#init.ended(stream)
+  }
+
+  /** Any watched method may give another result now. */
+  changed(): void {
+    this.#changing().addEverything()
+  }
+
+  /** Call it before the encoded patch is applied to the state. */
+  patching(state: object, bytes: Uint8Array): void {
+    const patch = decodePatch(bytes, this.#init.makeRef)
+    if (patch !== undefined) this.#changing().addPatch(state, patch)
+  }
+
+  /** The state, the alarms, the workflows or a field have changed, which concerns all methods without a read set. */
+  recorded(): void {
+    this.#changing()
+  }
+
+  ask(stream: Stream, { ask, run, present }: WatchFrame | GotFrame): void {
+    if (ask <= stream.asked) return
+    stream.asked = ask
+    if (present !== undefined) {
+      try {
+        this.attendance.set(stream, ask, present)
+      } catch (error) {
+        return this.#end(stream, toFrame(error))
+      }
+      this.#changing().addPresence()
+    }
+    if (run) this.#rerun(stream.feed) // [first-value-is-fresh]
+    if (this.#queryOf(stream.feed)) this.#passOn(stream, ask)
+    else void this.#prove([stream])
+  }
+
+  /** Shows all watchers that this host is still there, unless the last beat still waits for its proof. */
+  async beat(): Promise<void> {
+    for (const query of this.#queries.values()) query.beat()
+    if (this.#isBeating) return
+    this.#isBeating = true
+    await this.#prove(this.#all())
+    this.#isBeating = false
+  }
+
+  /** [watch-lets-actor-sleep] */
+  passivated(): void {
+    for (const feed of this.#streams.keys()) feed.forget()
+    for (const { base } of this.#all()) base?.forget()
+  }
+
+  /** Ends all streams if the actor is not served here any more. Returns whether it is. */
+  check(): boolean {
+    if (this.#init.actor.isServed()) return true
+    for (const stream of this.#all()) this.#end(stream, undefined)
+    this.#behind?.resolve()
+    this.#passing?.resolve()
+    return false
+  }
+
+  /** Sends an update, if there is one and the watcher has acknowledged the last. */
+  tell(stream: Stream): void {
+    const { feed, token, proven } = stream
+    const { shown } = feed
+    if (shown === undefined || !this.#streams.get(feed)?.has(stream)) return
+    if (stream.underWay !== undefined) return // [one-update-in-flight]
+    if (stream.sent === 0 && proven === undefined) return // [fresh-needs-confirmation]
+    if ('error' in shown) return this.#end(stream, shown.error)
+    const patch = shown.edition.patchFrom(stream.base)
+    if (patch === 'forgotten') return this.#rerun(feed) // [watch-lets-actor-sleep]
+    const { maxBytes, nextNumber, actor } = this.#init
+    if (patch !== undefined && patch.length > maxBytes)
+      return this.#end(stream, toFrame(tooLarge('result', patch.length, maxBytes)))
+    stream.base = shown.edition
+    if (patch === undefined && proven === undefined && stream.costMs < NOTABLE_COST_MS) return
+    const query = this.#queryOf(feed)
+    const update: UpdateFrame = {
+      kind: 'update',
+      token,
+      n: nextNumber(),
+      after: stream.sent,
+      record: shown.record,
+      incarnation: this.entry.incarnation,
+      losses: actor.losses(),
+      ...(patch && { patch }),
+      ...(proven !== undefined && { fresh: proven }),
+      ...(proven !== undefined && stream.askedMs > 0 && { askedUs: Math.ceil(stream.askedMs * 1000) }),
+      ...(query && {
+        isQuery: true as const,
+        inputBytes: Math.ceil(query.inputBytes / this.#streams.get(feed)!.size),
+      }),
+      ...(feed.depth && { committed: feed.committed.shown }),
+      ...costOf(stream),
+    }
+    if (proven === stream.asked) stream.askedMs = 0
+    stream.costMs = 0
+    stream.sent = update.n
+    stream.underWay = update
+    stream.proven = undefined
+    stream.send(update)
+  }
+
+  #weigh(feed: Feed): void {
+    const query = this.#queries.get(feed)
+    if (query === undefined) return
+    const [own, { inputBytes }] = [feed.args.length + feed.bytes, query]
+    this.#init.memory.set(feed, own, inputBytes, () => {
+      const error = toFrame(takesTooMuch(`${this.entry.key}.${feed.method}`, own + inputBytes))
+      feed.fail(error, 0) // A running pass still has the feed, and would keep its value.
+      feed.shown = undefined
+      for (const stream of [...this.#streams.get(feed)!]) this.#end(stream, error)
+    })
+  }
+
+  #all(): readonly Stream[] {
+    return [...this.#streams.values()].flatMap((streams) => [...streams])
+  }
+
+  #end(stream: Stream, error: ErrorFrame | undefined): void {
+    this.remove(stream)
+    stream.send({
+      kind: 'over',
+      token: stream.token,
+      why: NOT_HERE,
+      ...(error && { error }),
+      ...costOf(stream),
+    })
+  }
+
+  /** [fresh-needs-confirmation] */
+  async #prove(streams: readonly Stream[]): Promise<void> {
+    const asks = streams.map(({ asked }) => asked)
+    try {
+      await this.#confirm()
+    } catch {
+      return // The next beat tries again, if the actor is still served here.
+    }
+    for (const [at, stream] of streams.entries()) {
+      const [query, ask] = [this.#queryOf(stream.feed), asks[at]!]
+      if (query === undefined) this.#answer(stream, ask)
+      else if (ask > stream.passedOn) this.#passOn(stream, ask)
+      else this.#proveQuery(stream, query.why)
+    }
+  }
+
+  /** Resolves when the passes have dealt with all that a read would see. Rejects if the actor is not served here. */
+  async #confirm(): Promise<void> {
+    const decided = this.#init.actor.decided()
+    if (decided !== undefined) await decided // [reads-wait-for-outcome]
+    if (this.check()) await Promise.all([this.#init.actor.confirm(), this.catchingUp])
+    if (!this.check()) throw new Error(NOT_HERE)
+  }
+
+  #answer(stream: Stream, ask: number): void {
+    // A transaction that has deleted the actor is over before the tombstone is written, which ends the stream.
+    if (stream.feed.depth && this.#init.actor.isEnding()) return
+    stream.answered = Math.max(stream.answered, ask)
+    stream.proven = stream.answered
+    this.tell(stream)
+  }
+
+  /** [fresh-covers-inputs] */
+  #passOn(stream: Stream, ask: number): void {
+    stream.passedOn = ask
+    void this.#queryOf(stream.feed)!
+      .fresh()
+      .then(() => this.#answer(stream, ask))
+  }
+
+  /** A beat asks no input, because each has beats of its own. So it only repeats the last answer [live-needs-proof]. */
+  #proveQuery(stream: Stream, why: string): void {
+    if (why !== '') stream.send({ kind: 'waiting', token: stream.token, why })
+    else if (stream.answered >= 0) this.#answer(stream, stream.answered)
+  }
+
+  /** Undefined if the passes run the feed. */
+  #queryOf(feed: Feed): LiveQuery | undefined {
+    const query = this.#queries.get(feed)
+    return query?.isDetached ? query : undefined
+  }
+
+  #changing(): Footprint {
+    this.#fallBehind()
+    this.#changes ??= new Footprint()
+    return this.#changes
+  }
+
+  #rerun(feed: Feed): void {
+    const query = this.#queryOf(feed)
+    if (query !== undefined) return query.rerun()
+    this.#stale.add(feed)
+    this.#fallBehind()
+  }
+
+  #fallBehind(): void {
+    this.#behind ??= Promise.withResolvers()
+    if (!this.#isFollowing) outside(() => void this.#follow())
+  }
+
+  /** [one-pass-at-a-time] */
+  async #follow(): Promise<void> {
+    const { clock } = this.#init
+    this.#isFollowing = true
+    await sleep(clock, 0) // The calls that arrived together share a pass.
+    while (this.#behind !== undefined && this.check()) {
+      const since = clock.now()
+      const passing = this.#behind
+      this.#passing = passing
+      this.#behind = undefined
+      const workedMs = await this.#pass()
+      this.#passing = undefined
+      if (workedMs === undefined) this.#tryAgain(passing)
+      else passing.resolve()
+      // [passes-are-throttled]. Slow methods leave the actor's calls at least as much time as they take.
+      await sleep(clock, Math.max(since + PASS_MS - clock.now(), workedMs ?? 0))
+    }
+    this.#isFollowing = false
+  }
+
+  /** Hands the waiters of a failed pass to the next one. */
+  #tryAgain(failed: PromiseWithResolvers<void>): void {
+    this.changed()
+    failed.resolve(this.#behind!.promise)
+  }
+
+  /**
+   * The feeds for a pass. Those that run elsewhere only hear of the changes. A run that was only asked for is not charged
+   * to all, or one could use up the budgets of others.
+   */
+  #takeDue(): { readonly feeds: readonly Feed[]; readonly charged: ReadonlySet<Feed> } {
+    const changed = this.#changes?.root
+    const [feeds, skipped, charged] = [[] as Feed[], [] as Feed[], new Set<Feed>()]
+    for (const feed of changed ? this.#streams.keys() : this.#stale) {
+      if (!runsMethod(feed)) {
+        if (!isPresence(feed)) this.#announceChange(feed)
+        continue
+      }
+      const query = this.#queryOf(feed)
+      if (query !== undefined) {
+        if (changed) query.ownChanged(changed)
+        if (this.#stale.has(feed)) query.rerun()
+        skipped.push(feed)
+        continue
+      }
+      if (feed.newest === undefined || (changed && feed.dependsOn(changed))) charged.add(feed)
+      if (charged.has(feed) || this.#stale.has(feed)) feeds.push(feed)
+      else skipped.push(feed) // [unread-change-runs-nothing]
+    }
+    this.#changes = undefined
+    this.#stale.clear()
+    const records = [...new Set(skipped.map(({ heldRecord = 0 }) => heldRecord))].sort((a, b) => b - a)
+    const oldest = records[MOST_OLD_STATES - 1] ?? 0
+    for (const feed of skipped) if ((feed.heldRecord ?? 0) < oldest) feed.letGo()
+    return { feeds, charged }
+  }
+
+  /** For a stream of `CHANGES`. Its watcher then reads the state, and that read waits until the change is durable. */
+  #announceChange(feed: Feed): void {
+    feed.newest = { edition: new Edition({ value: [this.entry.epoch, this.#init.nextNumber()] }), record: 0 }
+    this.#show(feed, 0, 0)
+  }
+
+  /** Resolves with the time for which methods ran, or with undefined if the object was lost. */
+  async #pass(): Promise<number | undefined> {
+    const { actor, clock } = this.#init
+    const { feeds, charged } = this.#takeDue()
+    if (feeds.length === 0) return 0
+    const ran: Feed[] = []
+    let workedMs: number | undefined
+    let durable: Promise<void> | undefined
+    try {
+      const work: WatchWork = async (run, whenDurable) => {
+        const since = clock.now()
+        for (const feed of feeds) {
+          const query = feed.hasFailed ? undefined : this.#queries.get(feed)
+          const hasRun = query === undefined || (await query.runInPass(run, whenDurable))
+          if (!this.#streams.has(feed))
+            feed.letGo() // Its last watcher has left meanwhile.
+          else if (!hasRun) return
+          else if (!query?.isDetached) ran.push(feed)
+        }
+        workedMs = clock.now() - since
+        durable = whenDurable(ran.reduce((last, { newest }) => Math.max(last, newest?.record ?? 0), 0))
+        durable.catch(() => {}) // It is awaited after the actor's turn.
+      }
+      await actor.read(work, this.#standInArgs)
+      await durable // [watch-only-committed]
+    } catch {
+      return undefined
+    }
+    if (workedMs === undefined) return undefined
+    for (const feed of ran) {
+      if (charged.has(feed)) this.#show(feed, feed.ranMs, 0)
+      else this.#show(feed, 0, feed.ranMs)
+    }
+    return workedMs
+  }
+
+  #show(feed: Feed, chargedMs: number, askedMs: number): void {
+    feed.shown = feed.newest
+    feed.committed.shown = this.#queryOf(feed)?.committed ?? feed.committed.newest
+    for (const stream of this.#streams.get(feed) ?? [])
+      if (stream.asked > stream.answered) stream.askedMs += askedMs
+    this.#charge(feed, chargedMs)
+  }
+
+  #charge(feed: Feed, ms: number): void {
+    const streams = [...(this.#streams.get(feed) ?? [])]
+    for (const stream of streams) {
+      stream.costMs += ms / streams.length
+      this.tell(stream)
+    }
+  }
+}

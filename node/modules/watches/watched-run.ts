@@ -1,0 +1,170 @@
+// One run of a watched method. It is a read without a caller: it has no job, and does not count as a use of the actor.
+
+import { encode } from '../../../checkpoint/records/codec.ts'
+import { nameOfActor } from '../../../mesh/ids.ts'
+import { methodRan } from '../../api/channels.ts'
+import { StateError } from '../../api/errors.ts'
+import { RECORD } from '../../api/watch.ts'
+import type { LiveActorInit } from '../../kernel/activation/live-actor-init.ts'
+import { errorType, publishRun } from '../../kernel/activation/measured.ts'
+import { type EndPoisonCheck, quarantinedError, workOf } from '../../kernel/activation/poison-checks.ts'
+import { notFound } from '../../kernel/call/call-errors.ts'
+import { ownScope } from '../../kernel/call/scope.ts'
+import {
+  type Done,
+  ExecutorLost,
+  type Outcome,
+  RunAgain,
+  type Version,
+  versionOf,
+} from '../../kernel/execute/executor.ts'
+import { explain } from '../../kernel/execute/method-errors.ts'
+import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
+import { listsOf } from '../../kernel/task-queue/task-queue-draft.ts'
+import { isStandIn } from '../../kernel/type/actor-entry.ts'
+import { whyNoQuery } from '../../kernel/type/type-info.ts'
+import { tracing } from '../../ports/tracing.ts'
+import { mark } from '../../scheduling/blocked-loop.ts'
+import type { Feed } from './feed.ts'
+import type { Reading } from './reading.ts'
+import type { AsOfCut } from './recent-commits.ts'
+
+export interface WatchedParts extends LiveActorInit {
+  /** False if the object may not be read any more. */
+  readonly mayRead: () => boolean
+  /** The method threw. */
+  readonly spoil: () => void
+  readonly overtakes: boolean
+}
+
+/** Gives the feed the result on the newest state, in a turn. False if the object cannot do that any more, or at a cancellation. */
+export async function runWatched(parts: WatchedParts, feed: Feed, reading: Reading): Promise<boolean> {
+  const { entry, services, log } = parts
+  const work = () => workOf(feed)
+  let endPoisonCheck: EndPoisonCheck | undefined
+  if (
+    feed.isSuspect ||
+    services.poisonChecks.isExpected(entry, work) ||
+    services.poisonChecks.lostWith(entry, work) > 0
+  ) {
+    endPoisonCheck = await services.poisonChecks.begin(entry, work())
+    if (endPoisonCheck === undefined) {
+      feed.fail(toFrame(quarantinedError(entry, work())), log.durable)
+      return true
+    }
+  }
+  try {
+    const hasRun = await runInTurn(parts, feed, reading)
+    feed.isSuspect &&= !hasRun
+    return hasRun
+  } catch (error) {
+    if (!(error instanceof ExecutorLost)) throw error
+    feed.isSuspect = true
+    endPoisonCheck?.(true)
+    return false
+  } finally {
+    reading.end()
+    endPoisonCheck?.()
+  }
+}
+
+async function runInTurn(parts: WatchedParts, feed: Feed, reading: Reading): Promise<boolean> {
+  try {
+    return await parts.services.turns.take(() => parts.mayRead() && run(parts, feed, reading))
+  } catch (error) {
+    if (!(error instanceof RunAgain)) throw error
+    return !parts.overtakes && runInTurn(parts, feed, reading) // The next pass waits for its turn again.
+  }
+}
+
+function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promise<boolean> {
+  const { entry, info, executor, log, services, spoil, overtakes } = parts
+  const { clock, mesh } = services
+  const { method, args, trace } = feed
+  const asOf = stateFor(parts, reading.cut)
+  const base = { ...versionOf(asOf.image ?? log), sequence: log.sequence }
+  if (asOf.image?.absence && !info.hasStandIns) {
+    feed.threw(toFrame(notFound(entry.key, info.creates)), base.sequence, asOf.committed)
+    return true
+  }
+  if (method === RECORD) {
+    feed.take(
+      { result: encode(base.sequence), patches: undefined, left: false },
+      base.sequence,
+      base.copy,
+      asOf,
+    )
+    return true
+  }
+  const since = clock.now()
+  // Only the first run is traced, because later ones serve all watchers.
+  const span = trace && tracing.tracer?.run({ type: info.name, method }, trace)
+  feed.trace = undefined
+  const take = (outcome: Outcome): true => {
+    const error = 'error' in outcome ? outcome.error : errorOfTaking(parts, feed, outcome, base, asOf)
+    if (error !== undefined) feed.threw(error, base.sequence, asOf.committed)
+    if ('error' in outcome && !overtakes) spoil() // [failure-discards-object]: it may have left fields half changed
+    feed.ranMs = reading.isDetached ? reading.end() : clock.now() - since
+    span?.end(error && errorType(error))
+    if (!methodRan.hasSubscribers) return true
+    const actor = { peer: mesh.self, type: info.name, name: nameOfActor(entry.key) }
+    publishRun({ ...actor, method, by: 'watch', waitedMs: 0, durationMs: feed.ranMs }, error)
+    return true
+  }
+  const { cancellation } = reading
+  const scope = {
+    ...ownScope(entry.key),
+    cancellation,
+    watched: whyNoQuery(info, method) === undefined ? reading : undefined,
+    gate: () => Promise.reject(whyNoQuery(info, method) ?? notLive(entry.key, method)),
+    lists: listsOf((asOf.image ?? log).taskQueue, parts.info, parts.services.makeRef),
+    span,
+  }
+  mark()
+  reading.begin()
+  const outcome = executor.run({
+    kind: 'watch',
+    method,
+    args,
+    base,
+    scope,
+    overtakes,
+    detach: reading.detach,
+  })
+  mark(entry.key, method)
+  if (!(outcome instanceof Promise)) return take(outcome)
+  base.copy.hold() // The result may have parts of it.
+  return new Promise<boolean>((resolve, reject) => {
+    cancellation.listen(() => resolve(false))
+    outcome.then((ended) => resolve(!cancellation.isCancelled && take(ended))).catch(reject)
+  }).finally(() => base.copy.letGo())
+}
+
+/** A before-image counts only if this object is like the one that had it [missing-image-shows]. */
+function stateFor({ entry, info, services: { commits } }: WatchedParts, cut: number | undefined): AsOfCut {
+  const asOf = commits.asOf(entry.key, cut)
+  if (asOf.image === undefined) return asOf
+  const fits = isStandIn(entry) ? !info.hooks.has('onActivate') : asOf.image.incarnation === entry.incarnation
+  return fits ? asOf : commits.asOf(entry.key, undefined)
+}
+
+/** All that leaves a method passes its gate, except for the reads that inputs answer. */
+const notLive = (actor: string, method: string): Error =>
+  new StateError(
+    `${actor}.${method} is watched, so it can only await methods in readOnly, stored states, and the pages, rows and counts of indexes. These run it again when they change. Use one of them instead of a feed, a watch or a status`,
+  )
+
+function errorOfTaking(
+  { info }: WatchedParts,
+  feed: Feed,
+  done: Done,
+  base: Version & { readonly sequence: number },
+  asOf: AsOfCut,
+): ErrorFrame | undefined {
+  try {
+    feed.take(done, base.sequence, base.copy, asOf)
+    return undefined
+  } catch (error) {
+    return toFrame(explain(info, feed.method, error))
+  }
+}

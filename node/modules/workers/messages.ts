@@ -1,0 +1,198 @@
+// The messages between a worker and the thread that started it. Users' values are encoded. Everything else is plain
+// data, which structured cloning preserves. Messages of one side arrive in the order in which they were sent.
+
+import type { MessagePort } from 'node:worker_threads'
+import { hasOwnBuffer } from '../../../checkpoint/free-buffer.ts'
+import type { Referent } from '../../../checkpoint/records/reference.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { CallOptions } from '../../api/call-options.ts'
+import type { ChangesOptions } from '../../api/indexes.ts'
+import type { AlarmTime } from '../../api/running-call.ts'
+import type { ActorStatus } from '../../api/status.ts'
+import type { WorkflowStatus } from '../../api/workflow-types.ts'
+import type { FlowScope } from '../../kernel/call/scope.ts'
+import type { ContextData } from '../../kernel/execute/context.ts'
+import type { Invocation, Outcome } from '../../kernel/execute/executor.ts'
+import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
+import type { Selection } from '../../kernel/messages/selection.ts'
+import type { FlowRequest } from '../workflows/flow-requests.ts'
+
+/** The first data of a worker. */
+export interface WorkerStart {
+  /** URL of the module that exports the class. */
+  readonly module: string
+  readonly type: string
+  readonly context: ContextData
+  /** Encoded arguments of the constructor. */
+  readonly init: Uint8Array
+  readonly maxBytes: number
+  /** The thread runs only reads and watches, beside the actor's own thread (reader.ts). */
+  readonly isReader: boolean
+  /** Shared memory: the worker counts up in it while its event loop runs. */
+  readonly beats: Int32Array
+  /** Undefined if the class sets no `unresponsiveMs`. */
+  readonly beatMs: number | undefined
+  /** For all messages. The user's code may use the worker's ordinary port. */
+  readonly line: MessagePort
+  readonly syncRequests: SyncChannel
+}
+
+/** Lets a worker wait for an answer synchronously. */
+export interface SyncChannel {
+  /** Shared memory: 1 when the answer is there. */
+  readonly lock: Int32Array
+  readonly answers: MessagePort
+}
+
+export type ToWorker =
+  /** A piece of the first state. Pieces arrive in order. */
+  | { readonly t: 'piece'; readonly bytes: Uint8Array }
+  /** Begins with the state from the pieces. `isInitial`: with the state from the constructor. */
+  | {
+      readonly t: 'begin'
+      readonly isInitial: boolean
+      readonly fields: readonly string[]
+    }
+  /** Replaces the object by a new one with the current state. */
+  | { readonly t: 'renew' }
+  | ({
+      readonly t: 'run'
+      readonly run: number
+      readonly seed: Seed | undefined
+      readonly chain: readonly ActorKey[]
+      readonly hasTaskQueue: boolean
+      readonly place: FlowScope['place'] | undefined
+      /** Undefined if no other run is in its way. */
+      readonly claim: Claim | undefined
+    } & Pick<Invocation, 'kind' | 'method' | 'args' | 'closure'>)
+  | { readonly t: 'cancel'; readonly run: number }
+  | {
+      readonly t: 'changed'
+      /** About the size of the encoded state. */
+      readonly bytes: number
+      readonly patches: Uint8Array
+    }
+  /** The result of a request, if it has one. */
+  | { readonly t: 'answer'; readonly call: number; readonly value: Uint8Array | undefined }
+  | { readonly t: 'failed'; readonly call: number; readonly error: ErrorFrame }
+
+export interface Calling {
+  readonly call: number
+  /** The run that makes the call; undefined if it comes from none. */
+  readonly run: number | undefined
+  readonly target: Referent
+  readonly method: string
+  readonly args: Uint8Array
+  readonly options: PlainOptions
+}
+
+interface OfIndex {
+  readonly call: number
+  readonly type: string
+  readonly index: string
+}
+
+/** The options that can be sent. The worker side handles the signal itself. */
+export type PlainOptions = Omit<CallOptions, 'signal'>
+
+/** Requests to the task queue of a run. */
+export type SyncRequest =
+  | {
+      readonly t: 'set'
+      readonly run: number
+      readonly id: string | undefined
+      readonly when: AlarmTime
+      readonly method: string
+      readonly args: Uint8Array
+    }
+  | { readonly t: 'unset'; readonly run: number; readonly id: string }
+  | { readonly t: 'list'; readonly run: number }
+  | { readonly t: 'deleteSelf'; readonly run: number }
+  | {
+      readonly t: 'start'
+      readonly run: number
+      readonly id: string
+      readonly method: string
+      readonly args: Uint8Array
+    }
+  | { readonly t: 'cancel'; readonly run: number; readonly id: string }
+  | { readonly t: 'workflows'; readonly run: number }
+  | { readonly t: 'status'; readonly target: Referent }
+  /** Answered with undefined if nothing has changed since the last time. */
+  | { readonly t: 'present' }
+
+/** Their answers. */
+export type AnswerTo =
+  | { readonly value: string | boolean | Uint8Array | ActorStatus | readonly WorkflowStatus[] | undefined }
+  | { readonly error: ErrorFrame }
+
+export type FromWorker =
+  /** `mustClose`: the thread has services to close, and then ends by itself, once its line is closed. */
+  | { readonly t: 'ready'; readonly initial: Uint8Array; readonly mustClose?: boolean }
+  /** The object, or its replacement, has begun with the state. */
+  | { readonly t: 'begun' }
+  | { readonly t: 'broken'; readonly error: ErrorFrame }
+  /** Nobody has caught an error in the thread. */
+  | { readonly t: 'strayed'; readonly error: ErrorFrame }
+  /** A read or a watched method has returned a promise. */
+  | { readonly t: 'detach'; readonly run: number }
+  /** [reader-never-guesses] */
+  | { readonly t: 'needsObject'; readonly run: number }
+  | { readonly t: 'done'; readonly run: number; readonly outcome: Outcome }
+  | ({ readonly t: 'call' | 'send' | 'watch' } & Calling)
+  | ({ readonly t: 'history' } & Calling)
+  /** Without a selection, it requests the status. */
+  | (OfIndex &
+      Pick<Calling, 'run' | 'options'> & { readonly t: 'query'; readonly selection: Selection | undefined })
+  | (Pick<Calling, 'call' | 'run' | 'options'> & {
+      readonly t: 'states'
+      readonly type: string
+      readonly names: readonly string[]
+    })
+  | (OfIndex & { readonly t: 'watchIndex'; readonly selection: Selection })
+  /** Requests the next change of a feed. The first request begins it. */
+  | {
+      readonly t: 'change'
+      readonly call: number
+      readonly feed: number
+      readonly type: string
+      readonly options: Omit<ChangesOptions, 'signal'>
+    }
+  | { readonly t: 'flow'; readonly call: number; readonly run: number; readonly request: FlowRequest }
+  /** Waits at the output gate. */
+  | { readonly t: 'pass'; readonly call: number; readonly run: number }
+  | {
+      readonly t: 'checkpoint'
+      readonly call: number
+      readonly run: number
+      readonly patches: Uint8Array | undefined
+      readonly hasUsedIds: boolean
+    }
+  /** Requests the next state of a watch, or one that is as fresh as a read. */
+  | { readonly t: 'state'; readonly call: number; readonly watch: number; readonly isFresh: boolean }
+  /** Ends a watch or a feed. */
+  | { readonly t: 'close'; readonly call: number }
+  | { readonly t: 'abort'; readonly call: number }
+  | { readonly t: 'ask'; readonly syncRequest: SyncRequest }
+
+/** Shared memory, by which the peer's thread can take a run back from a worker that is too busy to hear messages. */
+export type Claim = Int32Array
+
+export const newClaim = (): Claim => new Int32Array(new SharedArrayBuffer(4))
+
+/** True for the first of the two threads that calls it. */
+export const takeClaim = (claim: Claim): boolean => Atomics.exchange(claim, 0, 1) === 0
+
+export const isClaimed = (claim: Claim): boolean => Atomics.load(claim, 0) === 1
+
+/** A copy in a buffer of its own, to be transferred. Cloning a view would copy the whole buffer behind it. */
+export const own = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Array(bytes)
+
+/** Like {@link own}, for the output of an encoder that nothing else uses. Megabytes are transferred without a copy. */
+export const ownOutput = (output: Uint8Array): Uint8Array<ArrayBuffer> =>
+  hasOwnBuffer(output) ? output : own(output)
+
+/** The buffers to transfer with a message; see {@link own}. */
+export const moved = (...all: readonly (Uint8Array<ArrayBuffer> | undefined)[]): ArrayBuffer[] =>
+  all.flatMap((bytes) => (bytes === undefined || bytes.length === 0 ? [] : [bytes.buffer]))

@@ -1,0 +1,336 @@
+// Stands for the peer in a worker: references, indexes, the key-value store and the task queue. Each use is a message to the thread
+// that started the worker, in the name of the run that makes it. That thread carries it out as if the method ran there.
+
+import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import type { MakeRef, Referent } from '../../../checkpoint/records/reference.ts'
+import { type ActorKey, actorKey, parseActorKey } from '../../../mesh/ids.ts'
+import type { ActorClass, AnyRef } from '../../api/actor.ts'
+import type { CallOptions } from '../../api/call-options.ts'
+import { CallCancelledError } from '../../api/errors.ts'
+import type { ActorHistory } from '../../api/history.ts'
+import type {
+  Change,
+  ChangesOptions,
+  IndexOf,
+  IndexStatus,
+  QueryOptions,
+  StatesOf,
+} from '../../api/indexes.ts'
+import type { KeyValueStore } from '../../api/kv.ts'
+import { outside } from '../../api/running-call.ts'
+import type { ScheduledCall } from '../../api/schedule-types.ts'
+import type { ActorStatus } from '../../api/status.ts'
+import type { Watch } from '../../api/watch.ts'
+import type { WorkflowStatus } from '../../api/workflow-types.ts'
+import type { Cancellation } from '../../kernel/call/cancellation.ts'
+import { makeRef } from '../../kernel/call/ref.ts'
+import { type Checkpoint, currentScope, type FlowScope, type TaskQueueView } from '../../kernel/call/scope.ts'
+import { encodeArguments, makeTarget, NO_ARGUMENTS } from '../../kernel/call/target.ts'
+import { fromFrame } from '../../kernel/messages/remote-error.ts'
+import type { Selection } from '../../kernel/messages/selection.ts'
+import type { ActorTypes } from '../../kernel/type/known-types.ts'
+import { KV_TYPE, refuseReserved } from '../../kernel/type/reserved.ts'
+import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { KeyValue } from '../kv/kv.ts'
+import { feedLoops } from '../queries/feed-loops.ts'
+import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../queries/index-ref.ts'
+import { NOBODY, refusePresence } from '../watches/presence.ts'
+import { Reader, type ReaderInit } from '../watches/reader.ts'
+import type { AnswerTo } from './messages.ts'
+import {
+  type Calling,
+  type FromWorker,
+  moved,
+  ownOutput,
+  type SyncRequest,
+  type ToWorker,
+} from './messages.ts'
+import { followRelayed } from './watches.ts'
+
+/** The connection of a worker to the thread that started it. */
+export interface Line {
+  readonly post: (message: FromWorker, buffers: ArrayBuffer[]) => void
+  /** Answers at once. */
+  readonly ask: (syncRequest: SyncRequest) => AnswerTo
+  readonly clock: Clock
+}
+
+export interface PeerProxyInit extends Line {
+  /** The types in the worker's module. */
+  readonly types: ActorTypes
+  readonly info: TypeInfo
+}
+
+/** A result. Undefined for a send. */
+type Answered = Uint8Array | undefined
+
+export class PeerProxy {
+  readonly #init: PeerProxyInit
+  readonly #waiting = new Map<number, PromiseWithResolvers<Answered>>()
+  /** Finds the run of a scope by the one object in it that belongs to the run alone. */
+  readonly #runs = new WeakMap<readonly ActorKey[], number>()
+  readonly kv: KeyValueStore
+  #next = 1
+  #present: ReadonlyMap<string, unknown> = NOBODY
+
+  constructor(init: PeerProxyInit) {
+    this.#init = init
+    this.kv = new KeyValue({
+      call: (name, method, args, options) =>
+        this.#call({ type: KV_TYPE, name, init: NO_ARGUMENTS }, method, args, options),
+      watch: (name, ...watched) => this.#watch({ type: KV_TYPE, name, init: NO_ARGUMENTS }, ...watched),
+      makeRef: this.makeRef,
+      clock: init.clock,
+      closed: () => false,
+    })
+  }
+
+  begin(run: number, chain: readonly ActorKey[]): void {
+    this.#runs.set(chain, run)
+  }
+
+  hear(message: ToWorker): void {
+    if (message.t !== 'answer' && message.t !== 'failed') return
+    const waiting = this.#waiting.get(message.call)
+    this.#waiting.delete(message.call)
+    if (message.t === 'answer') waiting?.resolve(message.value)
+    else waiting?.reject(fromFrame(message.error, this.makeRef))
+  }
+
+  readonly actor = (type: string | ActorClass, name: string, ...init: unknown[]): AnyRef => {
+    const info = typeof type === 'string' ? undefined : this.#init.types.find(type)
+    const target = makeTarget(info?.name ?? String(type), name, info, init)
+    refuseReserved(target.type)
+    return this.#refTo(target)
+  }
+
+  readonly index = ((given: string | ActorClass, name: string) => {
+    const { type, index } = queriedIndex(this.#init.types, given, name)
+    const select = async (selection: Selection | undefined, { signal, timeoutMs }: QueryOptions) => {
+      const options = timeoutMs === undefined ? {} : { timeoutMs }
+      const asked = { call: this.#next++, run: this.#runOfNow(), type, index, selection, options }
+      return decodeUser((await this.#abortable({ t: 'query', ...asked }, signal))!, this.makeRef)
+    }
+    return makeIndexRef({
+      select,
+      status: (options) => select(undefined, options) as Promise<IndexStatus>,
+      watch: (selection, options) =>
+        this.#relayed(parseActorKey(`${type}.indexes.${index}`), 'watch', options, (call) => ({
+          t: 'watchIndex',
+          call,
+          type,
+          index,
+          selection,
+        })),
+    })
+  }) as IndexOf
+
+  readonly states = (async (
+    given: string | ActorClass,
+    all: Iterable<string>,
+    { signal, timeoutMs }: QueryOptions = {},
+  ) => {
+    const { type } = queriedType(this.#init.types, given)
+    const options = timeoutMs === undefined ? {} : { timeoutMs }
+    const asked = { call: this.#next++, run: this.#runOfNow(), type, names: namesIn(type, all), options }
+    return decodeUser((await this.#abortable({ t: 'states', ...asked }, signal))!, this.makeRef)
+  }) as StatesOf
+
+  readonly changes = (given: string | ActorClass, all: ChangesOptions): AsyncIterable<Change> => {
+    const { type } = queriedType(this.#init.types, given)
+    const options = { after: all.after, follow: all.follow }
+    return feedLoops(type, all, (signal) => {
+      const feed = this.#next++
+      signal.addEventListener('abort', () => this.#init.post({ t: 'close', call: feed }, []))
+      return async () => {
+        const change = await this.#request({ t: 'change', call: this.#next++, feed, type, options })
+        return decodeUser(change!, this.makeRef) as Change | undefined
+      }
+    })
+  }
+
+  readonly makeRef: MakeRef = (referent) => this.#refTo(referent)
+
+  readonly present = (): ReadonlyMap<string, unknown> => {
+    const changed = this.#ask({ t: 'present' }) as Uint8Array | undefined
+    if (changed !== undefined)
+      this.#present = decodeUser(changed, this.makeRef) as ReadonlyMap<string, unknown>
+    return this.#present
+  }
+
+  /** Resolves when everything before that run is durable. */
+  async pass(run: number): Promise<void> {
+    await this.#request({ t: 'pass', call: this.#next++, run })
+  }
+
+  async checkpoint(run: number, { patches: change, hasUsedIds }: Checkpoint): Promise<void> {
+    const patches = change && ownOutput(change)
+    await this.#request({ t: 'checkpoint', call: this.#next++, run, patches, hasUsedIds }, moved(patches))
+  }
+
+  /** The names of a workflow that is over get no answers, so they are forgotten then. */
+  flow(run: number, place: FlowScope['place'], life: Cancellation): FlowScope {
+    const calls: number[] = []
+    life.listen(() => {
+      for (const call of calls) this.#waiting.delete(call)
+    })
+    const ask: FlowScope['ask'] = async (request) => {
+      const call = this.#next++
+      if (place === 'workflow') calls.push(call)
+      return (await this.#request({ t: 'flow', call, run, request }))!
+    }
+    return { place, ask }
+  }
+
+  workflows(run: number): readonly WorkflowStatus[] {
+    return this.#ask({ t: 'workflows', run }) as readonly WorkflowStatus[]
+  }
+
+  alarms(run: number): readonly ScheduledCall[] {
+    return decodeUser(this.#ask({ t: 'list', run }) as Uint8Array, this.makeRef) as readonly ScheduledCall[]
+  }
+
+  taskQueue(run: number): TaskQueueView {
+    const { info } = this.#init
+    const ask = (syncRequest: SyncRequest): unknown => this.#ask(syncRequest)
+    return {
+      info,
+      workflows: {
+        start: (id, method, values) => {
+          const args = ownOutput(encodeArguments(values, `${info.name}.${method}`))
+          return ask({ t: 'start', run, id, method, args }) as boolean
+        },
+        cancel: (id) => ask({ t: 'cancel', run, id }) as boolean,
+        list: () => this.workflows(run),
+      },
+      // References make one-way calls, and send them themselves.
+      send: () => {},
+      set: (id, when, method, values) => {
+        const args = ownOutput(encodeArguments(values, `${info.name}.${method}`))
+        return ask({ t: 'set', run, id, when, method, args }) as string
+      },
+      deleteSelf: () => void ask({ t: 'deleteSelf', run }),
+      cancel: (id) => ask({ t: 'unset', run, id }) as boolean,
+      list: () => this.alarms(run),
+    }
+  }
+
+  #refTo({ type, name, init }: Referent): AnyRef {
+    const target: Referent = { type, name, init }
+    return makeRef(target, {
+      call: (method, args, options) => this.#call(target, method, args, options),
+      send: async (method, args, options) => {
+        const send = () => this.#await('send', target, method, args, options)
+        const scope = currentScope()
+        await (scope === undefined ? send() : scope.sending(send))
+      },
+      watch: (method, args, options) => this.#watch(target, method, args, options),
+      presence: refusePresence,
+      history: async (options) =>
+        (await this.#call(target, 'history', [options], {}, 'history')) as ActorHistory,
+      status: () => this.#ask({ t: 'status', target }) as ActorStatus | undefined,
+    })
+  }
+
+  async #call(
+    target: Referent,
+    method: string,
+    args: readonly unknown[],
+    options: CallOptions,
+    t: 'call' | 'history' = 'call',
+  ): Promise<unknown> {
+    const answer = this.#await(t, target, method, args, options)
+    const value = await answer.finally(currentScope()?.beginCall(this.#init.types.find(target.type), method))
+    return decodeUser(value!, this.makeRef)
+  }
+
+  /** Throws at once for arguments that cannot be sent. */
+  #await(
+    t: 'call' | 'send' | 'history',
+    target: Referent,
+    method: string,
+    args: readonly unknown[],
+    { signal, ...options }: CallOptions,
+  ): Promise<Answered> {
+    const calling = this.#calling(target, method, args, options)
+    return this.#abortable({ t, ...calling } as FromWorker & Calling, signal)
+  }
+
+  /** Removes the abort listener when the request has ended. */
+  #abortable(
+    message: FromWorker & { readonly call: number },
+    signal: AbortSignal | undefined,
+  ): Promise<Answered> {
+    const abort = (): void => this.#init.post({ t: 'abort', call: message.call }, [])
+    const answer = this.#request(message)
+    if (signal?.aborted) abort()
+    signal?.addEventListener('abort', abort, { once: true })
+    return answer
+      .catch((error: unknown) => {
+        if (error instanceof CallCancelledError && signal?.aborted) error.cause = signal.reason
+        throw error
+      })
+      .finally(() => signal?.removeEventListener('abort', abort))
+  }
+
+  #watch(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Watch<unknown> {
+    const calling = this.#calling(target, method, args, {})
+    const key = actorKey(target.type, target.name)
+    return this.#relayed(key, method, options, (call) => ({ t: 'watch', ...calling, call }))
+  }
+
+  #relayed(
+    key: ActorKey,
+    method: string,
+    options: CallOptions,
+    opening: (watch: number) => FromWorker,
+  ): Watch<unknown> {
+    const { post, clock } = this.#init
+    const follow: ReaderInit['follow'] = (listener) => {
+      const watch = this.#next++
+      post(opening(watch), [])
+      const fetch = (isFresh: boolean) => this.#request({ t: 'state', call: this.#next++, watch, isFresh })
+      return followRelayed(fetch, () => post({ t: 'close', call: watch }, []), this.makeRef, listener)
+    }
+    return new Reader({ target: { key }, method, options, clock, follow })
+  }
+
+  #calling(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Calling {
+    const { timeoutMs, maxRetries, durability, idempotencyKey, keyOwner, mustExist } = options
+    return {
+      call: this.#next++,
+      run: this.#runOfNow(),
+      target,
+      method,
+      args: ownOutput(encodeArguments(args, `${target.type}/${target.name}.${method}`)),
+      options: {
+        ...(timeoutMs === undefined ? {} : { timeoutMs }),
+        ...(maxRetries === undefined ? {} : { maxRetries }),
+        ...(durability === undefined ? {} : { durability }),
+        ...(mustExist === undefined ? {} : { mustExist }),
+        ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
+        ...(keyOwner === undefined ? {} : { keyOwner }),
+      },
+    }
+  }
+
+  #runOfNow(): number | undefined {
+    const scope = currentScope()
+    return scope && this.#runs.get(scope.chain)
+  }
+
+  #request(message: FromWorker & { readonly call: number }, buffers: ArrayBuffer[] = []): Promise<Answered> {
+    const answer = Promise.withResolvers<Answered>()
+    this.#waiting.set(message.call, answer)
+    this.#init.post(message, buffers)
+    return answer.promise
+  }
+
+  /** Answered synchronously, because a method uses its task queue in the middle of a statement. */
+  #ask(syncRequest: SyncRequest): unknown {
+    const answer = outside(() => this.#init.ask(syncRequest))
+    if ('error' in answer) throw fromFrame(answer.error, this.makeRef)
+    return answer.value
+  }
+}

@@ -1,0 +1,111 @@
+// A second thread, which answers reads and watches while the actor's own thread computes.
+//
+// `train()` has been computing for a second, and `progress()` arrives. The reader starts, and gets the state of the last
+// record, and from then on every patch. It ends some time after the computation.
+//
+// - [reader-has-same-state] A read runs on the state with which it was issued, because its answer waits for that record only.
+//   So a read that has had to wait for the reader, or that changes threads, is issued again (`RunAgain`).
+// - [reader-never-guesses] The reader has no services, and no fields of the actor's object. A read that uses any runs again in
+//   the actor's own thread.
+// - [reader-fails-alone] The loss of the reader ends only the reads that run there.
+
+import type { Cancellation } from '../../kernel/call/cancellation.ts'
+import {
+  type Executor,
+  type Invocation,
+  type Outcome,
+  RunAgain,
+  type Version,
+} from '../../kernel/execute/executor.ts'
+import type { TypeInfo } from '../../kernel/type/type-info.ts'
+
+export interface ReaderThreadInit {
+  /** `lost`: the thread has ended by itself. */
+  readonly open: (signal: AbortSignal, lost: () => void) => Promise<Executor>
+  /** The reader could not start, so reads wait for the actor's own thread. */
+  readonly failed: (error: unknown) => void
+}
+
+/** The rejection of a run that has needed more than the state [reader-never-guesses]. */
+export class NeedsObject extends RunAgain {}
+
+/** The runs that have needed more than the state. A run keeps its `Cancellation` when it is issued again. */
+const declined = new WeakSet<Cancellation>()
+
+/** Whether the run could be answered from the state alone. */
+export const mayUseReader = (info: TypeInfo, { kind, method, closure, scope }: Invocation): boolean =>
+  (kind === 'read' || kind === 'watch') &&
+  closure === undefined &&
+  !info.volatile.has(method) &&
+  !declined.has(scope.cancellation)
+
+export class ReaderThread {
+  readonly #ended = new AbortController()
+  readonly #started: Promise<void>
+  /** The records that were made during the start. */
+  #missed: Parameters<Executor['changed']>[] | undefined = []
+  #executor: Executor | undefined
+  #running = 0
+  hasFailed = false
+
+  /** `version` must be the newest. */
+  constructor({ open, failed }: ReaderThreadInit, version: Version) {
+    version.copy.hold()
+    this.#started = this.#start(open, version)
+      .catch((error: unknown) => {
+        this.hasFailed = true
+        if (!this.isOver) failed(error)
+      })
+      .finally(() => {
+        version.copy.letGo()
+        this.#missed = undefined
+      })
+  }
+
+  get isOver(): boolean {
+    return this.#ended.signal.aborted
+  }
+  get isIdle(): boolean {
+    return this.#running === 0 && this.#missed === undefined
+  }
+
+  async run(work: Invocation): Promise<Outcome> {
+    if (this.#executor === undefined) {
+      await this.#started
+      throw new RunAgain() // [reader-has-same-state]
+    }
+    this.#running++
+    try {
+      return await this.#executor.run(work)
+    } catch (error) {
+      if (error instanceof NeedsObject) declined.add(work.scope.cancellation)
+      throw error
+    } finally {
+      this.#running--
+    }
+  }
+
+  changed(version: Version, patches: Uint8Array): void {
+    if (this.#executor === undefined) this.#missed?.push([version, patches])
+    else this.#executor.changed(version, patches)
+  }
+
+  end(): void {
+    this.#ended.abort()
+  }
+
+  async #start(open: ReaderThreadInit['open'], version: Version): Promise<void> {
+    let isServing = false
+    const executor = await open(this.#ended.signal, () => isServing && this.end())
+    try {
+      await executor.begin(version, false)
+      executor.check()
+    } catch (error) {
+      executor.end()
+      throw error
+    }
+    for (const change of this.#missed!) executor.changed(...change)
+    this.#executor = executor
+    isServing = true
+  }
+}

@@ -1,0 +1,114 @@
+// Actors that compute in their threads until a test lets them go on, which it does with a file.
+
+import { existsSync, writeFileSync } from 'node:fs'
+import { threadId } from 'node:worker_threads'
+import type { OwnState } from '../../../api/actor.ts'
+import type { ActorOptions } from '../../../api/actor-options.ts'
+import { Actor, type Workflow } from '../../../index.ts'
+
+const isolation = { worker: import.meta.url }
+
+/** Creates `<file>.begun`, and awaits nothing until `file` exists. */
+function computeUntil(file: string): void {
+  writeFileSync(`${file}.begun`, '')
+  const never = new Int32Array(new SharedArrayBuffer(4))
+  while (!existsSync(file)) Atomics.wait(never, 0, 0, 10)
+}
+
+export class Trainer extends Actor<{ step: number }> {
+  static readonly options: ActorOptions = {
+    isolation,
+    maxRestarts: 0,
+    readOnly: ['step', 'thread', 'label', 'secret', 'cautious', 'refuse', 'spin', 'exit', 'stepOf'],
+  }
+  override state = { step: 0 }
+  protected name = 'from the constructor'
+  #secret = 'from the constructor'
+
+  protected override onActivate(): void {
+    this.name = 'from onActivate'
+    this.#secret = 'from onActivate'
+  }
+  /** One step and one checkpoint for each file. */
+  async train(files: readonly string[]): Promise<number> {
+    for (const file of files) {
+      this.state.step++
+      computeUntil(file)
+      await this.checkpoint()
+    }
+    return this.state.step
+  }
+  add(): number {
+    return ++this.state.step
+  }
+  begin(file: string): void {
+    this.workflows.start('work', this._work, file)
+  }
+  async _work(flow: Workflow, file: string): Promise<void> {
+    await flow.step('compute', () => computeUntil(file), { timeoutMs: 500, attempts: 1 }).catch(() => {})
+    await flow.turn('count', () => this.state.step++)
+  }
+
+  step(): number {
+    return this.state.step
+  }
+  async stepOf(other: string): Promise<number> {
+    return this.state.step + (await this.context.actor(Trainer, other).step())
+  }
+  thread(): number {
+    return threadId
+  }
+  label(): string {
+    return this.name
+  }
+  secret(): string {
+    return this.#secret
+  }
+  cautious(): string {
+    try {
+      return this.name
+    } catch {
+      return 'unknown'
+    }
+  }
+  refuse(): never {
+    throw new RangeError('not yet')
+  }
+  spin(file: string): void {
+    computeUntil(file)
+  }
+  exit(): void {
+    process.exit(1)
+  }
+}
+
+/** Keeps its state in its own fields. */
+export class FieldsTrainer extends Actor implements OwnState<{ step: number }> {
+  static readonly options: ActorOptions = { isolation, readOnly: ['step', 'refuse'] }
+  #step = 0
+
+  getState(): { step: number } {
+    return { step: this.#step }
+  }
+  loadState({ step }: { step: number }): void {
+    this.#step = step
+  }
+  async train(files: readonly string[]): Promise<number> {
+    for (const file of files) {
+      this.#step++
+      computeUntil(file)
+      await this.checkpoint()
+    }
+    return this.#step
+  }
+  add(): number {
+    return ++this.#step
+  }
+  step(): number {
+    return this.#step
+  }
+  refuse(): never {
+    this.#step = -1
+    throw new RangeError('not yet')
+  }
+}

@@ -1,0 +1,437 @@
+// An executor in a worker thread, one for each actor. An endless loop, a crash or a full heap stops only that actor.
+// This is the side in the peer's thread, which also makes the calls of the methods, each in the scope of its run.
+//
+// A thread that computes hears no messages. So while it has runs, this side looks at it five times a second: it takes back
+// the reads that are held up, for a second thread (reader.ts), and ends the thread if cancelled work goes on.
+//
+// - [cancelled-thread-ends] A thread that still computes for a run `GRACE_MS` after its cancellation is ended. That is no
+//   failure of the actor. If it may as well compute for another write or step, only the cancellation of a write ends it.
+
+import { encodePieces } from '../../../checkpoint/records/pieces.ts'
+import { GRACE_MS } from '../../kernel/call/nested-calls.ts'
+import { CallScope } from '../../kernel/call/scope.ts'
+import {
+  ACTIVATE_MS,
+  type Executor,
+  type ExecutorInit,
+  ExecutorLost,
+  type Invocation,
+  type Outcome,
+  RunAgain,
+  type Version,
+} from '../../kernel/execute/executor.ts'
+import { UnfitState } from '../../kernel/execute/migration.ts'
+import {
+  type ErrorFrame,
+  fromFrame,
+  plainError,
+  textOf,
+  toFrame,
+} from '../../kernel/messages/remote-error.ts'
+import type { Isolation } from '../../kernel/type/isolation.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Debounce } from '../../ports/timing.ts'
+import {
+  type Claim,
+  type FromWorker,
+  isClaimed,
+  moved,
+  newClaim,
+  own,
+  ownOutput,
+  type ToWorker,
+  takeClaim,
+} from './messages.ts'
+import { mayUseReader, NeedsObject, ReaderThread } from './reader.ts'
+import { type PeerCalls, WorkerRequests } from './requests.ts'
+import type { StartThread, Thread, ThreadInit } from './thread.ts'
+
+const LOOK_MS = 200
+/** A thread that was busy for more than half of one interval counts as computing for so many, which covers a checkpoint. */
+const BUSY_LOOKS = 5
+/** A little more than `GRACE_MS`, so that the host has recorded the end of the run before its thread goes. */
+const GRACE_LOOKS = GRACE_MS / LOOK_MS + 2
+/** A reader takes half a second to start, so it stays for this long after a computation, in case another follows. */
+const READER_IDLE_MS = 10_000
+
+export interface WorkerExecutorSettings {
+  readonly clock: Clock
+  readonly startThread: StartThread
+  /** Lets other work run between two pieces of a state. */
+  readonly pause: () => Promise<void>
+  readonly maxBytes: number
+  readonly calls: PeerCalls
+  readonly isReader?: boolean
+}
+
+/** Rejects with the constructor's error, with the reason why the class cannot be loaded, or with ExecutorLost. */
+export async function openWorkerExecutor(
+  init: ExecutorInit,
+  isolation: Isolation,
+  settings: WorkerExecutorSettings,
+): Promise<Executor> {
+  const executor = new WorkerExecutor(init, isolation, settings)
+  init.signal?.addEventListener('abort', () => executor.end(), { once: true })
+  try {
+    await executor.ready
+    return executor
+  } catch (error) {
+    executor.end()
+    throw error
+  }
+}
+
+interface Running {
+  readonly work: Invocation
+  readonly scope: CallScope
+  readonly claim: Claim | undefined
+  readonly resolve: (outcome: Outcome) => void
+  readonly reject: (error: ExecutorLost | RunAgain) => void
+  /** The number of the last look before it was issued, and before it was cancelled. */
+  readonly issuedAt: number
+  cancelledAt?: number
+  /** It is a read that has returned a promise. */
+  isDetached?: boolean
+}
+
+const isRead = ({ work: { kind } }: Running): boolean => kind === 'read' || kind === 'watch'
+const hasBegun = ({ claim }: Running): boolean => claim === undefined || isClaimed(claim)
+/** Such a run has the thread to itself. */
+const isSynchronous = (running: Running): boolean => isRead(running) && !running.isDetached
+
+class WorkerExecutor implements Executor {
+  readonly ready: Promise<void>
+  readonly #init: ExecutorInit
+  readonly #thread: Thread
+  readonly #requests: WorkerRequests
+  readonly #isolation: Isolation
+  readonly #settings: WorkerExecutorSettings
+  readonly #look: Debounce
+  readonly #runs = new Map<number, Running>()
+  #initial: Uint8Array = new Uint8Array()
+  /** Settles when the object was made, or has taken a state. */
+  #taking: PromiseWithResolvers<void> | undefined
+  #isOpen = false
+  #next = 1
+  #over: ExecutorLost | undefined
+  #reader: ReaderThread | undefined
+  #looks = 0
+  /** The thread's `busyMs` at the last look, and when that was. Undefined while it has no runs. */
+  #sample: { readonly busyMs: number; readonly at: number } | undefined
+  /** The last look that has found the thread busy, and the last at which a reader was of use. */
+  #busyAt = Number.NEGATIVE_INFINITY
+  #readerUsedAt = 0
+  /** At the last look, a write or a step was computing. */
+  #holdsUpReads = false
+
+  constructor(init: ExecutorInit, isolation: Isolation, settings: WorkerExecutorSettings) {
+    this.#init = init
+    const { info, context } = init
+    const { maxBytes, calls, startThread, clock, isReader = false } = settings
+    this.#isolation = isolation
+    this.#settings = settings
+    this.#look = new Debounce(clock, LOOK_MS, () => this.#lookAtThread())
+    const { meshId, key, peer, boot, restarts, restored, epoch } = context
+    this.#requests = new WorkerRequests({
+      calls,
+      present: () => context.present,
+      scope: (run) => this.#runs.get(run)?.scope,
+      post: (message, buffers) => this.#post(message, buffers),
+    })
+    this.#thread = started(startThread, {
+      isolation,
+      start: {
+        type: info.name,
+        context: { meshId, key, peer, boot, restarts, restored, epoch },
+        init: own(init.init),
+        maxBytes,
+        isReader,
+      },
+      hear: (message) => this.#hear(message),
+      answer: (syncRequest) => this.#requests.answer(syncRequest),
+      lost: (cause) => this.#lost(cause),
+    })
+    this.ready = this.#take()
+  }
+
+  get initial(): Uint8Array {
+    return this.#initial
+  }
+
+  async begin({ copy, fields }: Version, isInitial: boolean): Promise<void> {
+    const pieces = isInitial ? undefined : encodePieces(copy.state)
+    copy.hold()
+    for (let piece = pieces?.next(); piece !== undefined && piece.done !== true; ) {
+      const bytes = ownOutput(piece.value)
+      this.#post({ t: 'piece', bytes }, moved(bytes))
+      piece = pieces?.next()
+      if (piece?.done !== true) await this.#settings.pause()
+    }
+    copy.letGo()
+    this.check()
+    const taken = this.#take()
+    this.#post({ t: 'begin', isInitial, fields })
+    await taken
+  }
+
+  async renew(): Promise<void> {
+    this.check()
+    const taken = this.#take()
+    this.#post({ t: 'renew' })
+    await taken
+  }
+
+  run(work: Invocation): Promise<Outcome> {
+    if (this.#over !== undefined) return Promise.reject(this.#over)
+    if (!this.#settings.isReader) {
+      if (this.#goesToReader(work)) return this.#readerAt(work.base).run(work)
+      if (work.overtakes) return Promise.reject(new RunAgain())
+    }
+    const run = this.#next++
+    return new Promise((resolve, reject) => {
+      // The scope of the calls that the run makes. The worker has the method's own scope and its state.
+      const scope = new CallScope(work.scope, this)
+      const claim = this.#runs.size > 0 ? newClaim() : undefined
+      const running = { work, scope, claim, resolve, reject, issuedAt: this.#looks }
+      this.#runs.set(run, running)
+      this.#begin(run, running)
+      this.#look.ask()
+    })
+  }
+
+  get isComputing(): boolean {
+    return this.#isBusy && this.#longRuns.length > 0
+  }
+
+  dropped(): void {
+    if (
+      this.#isBusy &&
+      this.#longRuns.some(({ work, cancelledAt }) => work.kind === 'write' && cancelledAt !== undefined)
+    )
+      this.#lost(CANCELLED, true)
+  }
+
+  changed(version: Version, encoded: Uint8Array): void {
+    const patches = own(encoded)
+    this.#post({ t: 'changed', bytes: version.bytes, patches }, moved(patches))
+    this.#reader?.changed(version, encoded)
+  }
+
+  /** Users' classes are not notified. */
+  notify(): void {}
+
+  check(): void {
+    if (this.#over !== undefined) throw this.#over
+  }
+
+  end(): void {
+    if (this.#over === undefined) this.#close(new ExecutorLost('its object is over'))
+  }
+
+  #begin(run: number, running: Running): void {
+    const { kind, method, args: values, scope, closure } = running.work
+    const args = own(values)
+    const { chain, taskQueue, cancellation } = scope
+    const hasTaskQueue = taskQueue !== undefined
+    this.#post(
+      {
+        t: 'run',
+        run,
+        seed: scope.seed?.(),
+        chain,
+        hasTaskQueue,
+        kind,
+        method,
+        args,
+        closure,
+        place: scope.flow?.place,
+        claim: running.claim,
+      },
+      moved(args),
+    )
+    cancellation.listen(() => {
+      running.cancelledAt = this.#looks
+      if (this.#withdraw(running)) this.#done(run, { error: toFrame(cancellation.signal.reason) })
+      else this.#post({ t: 'cancel', run })
+    })
+  }
+
+  /** True if it is a call that has not begun, and now never will. */
+  #withdraw({ work, claim }: Running): boolean {
+    return claim !== undefined && work.scope.flow === undefined && takeClaim(claim)
+  }
+
+  get #isBusy(): boolean {
+    return this.#looks - this.#busyAt < BUSY_LOOKS
+  }
+
+  /** The runs that have begun, and have lasted for a whole interval. The method of a workflow only waits. */
+  get #longRuns(): readonly Running[] {
+    return [...this.#runs.values()].filter(
+      (running) =>
+        running.work.kind !== 'workflow' && this.#looks - running.issuedAt > 1 && hasBegun(running),
+    )
+  }
+
+  #lookAtThread(): void {
+    const [last, sample] = [this.#sample, { busyMs: this.#thread.busyMs(), at: this.#settings.clock.now() }]
+    this.#looks++
+    if (last !== undefined && sample.busyMs - last.busyMs > (sample.at - last.at) / 2)
+      this.#busyAt = this.#looks
+    const suspects = this.#isBusy ? this.#longRuns : []
+    if (this.#computesInVain(suspects)) return this.#lost(CANCELLED, true)
+    this.#holdsUpReads = suspects.some((running) => !isRead(running))
+    if (this.#holdsUpReads) this.#freeReads()
+    if (this.#holdsUpReads || this.#reader?.isIdle === false) this.#readerUsedAt = this.#looks
+    if ((this.#looks - this.#readerUsedAt) * LOOK_MS >= READER_IDLE_MS) {
+      this.#reader?.end()
+      this.#reader = undefined
+    }
+    const goesOn =
+      this.#reader !== undefined || this.#runs.values().some(({ work }) => work.kind !== 'workflow')
+    this.#sample = goesOn ? sample : undefined
+    if (goesOn) this.#look.ask()
+  }
+
+  /** [cancelled-thread-ends]. The thread computes for one of the `suspects`, and only a synchronous read gives itself away. */
+  #computesInVain(suspects: readonly Running[]): boolean {
+    const isOverdue = ({ cancelledAt = this.#looks }: Running) => this.#looks - cancelledAt >= GRACE_LOOKS
+    const blocker = suspects.find(isSynchronous)
+    if (blocker !== undefined) return isOverdue(blocker)
+    if (!suspects.some(isOverdue)) return false
+    return this.#runs
+      .values()
+      .every((each) => isOverdue(each) || isRead(each) || each.work.kind === 'workflow' || !hasBegun(each))
+  }
+
+  #freeReads(): void {
+    for (const [run, running] of this.#runs)
+      if (this.#goesToReader(running.work) && this.#withdraw(running))
+        this.#remove(run)!.reject(new RunAgain())
+      else if (!this.#init.info.ownState) running.work.detach?.() // A watch that stays must not hold up the others.
+  }
+
+  #goesToReader(work: Invocation): boolean {
+    const { info } = this.#init
+    const isHeldUp = info.ownState ? work.overtakes === true : this.#holdsUpReads
+    return isHeldUp && mayUseReader(info, work) && this.#reader?.hasFailed !== true
+  }
+
+  #readerAt(version: Version): ReaderThread {
+    const [init, settings] = [this.#init, { ...this.#settings, isReader: true }]
+    if (this.#reader === undefined || this.#reader.isOver)
+      this.#reader = new ReaderThread(
+        {
+          open: (signal, lost) => openWorkerExecutor({ ...init, signal, lost }, this.#isolation, settings),
+          failed: (error) =>
+            init.strayed(
+              new Error(
+                `its reads wait for the running method, because their own thread did not start: ${textOf(error)}`,
+              ),
+            ),
+        },
+        version,
+      )
+    this.#readerUsedAt = this.#looks
+    this.#look.ask()
+    return this.#reader
+  }
+
+  #post(message: ToWorker, buffers: ArrayBuffer[] = []): void {
+    if (this.#over === undefined) this.#thread.post(message, buffers)
+  }
+
+  #hear(message: FromWorker): void {
+    if (this.#over !== undefined) return // [uncommitted-work-is-void]: what a lost thread still says is discarded
+    switch (message.t) {
+      case 'ready':
+        this.#initial = message.initial
+        this.#isOpen = true
+        return this.#taking?.resolve()
+      case 'begun':
+        return this.#taking?.resolve()
+      case 'broken':
+        return this.#taking?.reject(thrownBy(message.error))
+      case 'strayed':
+        return this.#init.strayed(plainError(message.error))
+      case 'detach':
+        return this.#detached(this.#runs.get(message.run))
+      case 'needsObject':
+        return this.#remove(message.run)?.reject(new NeedsObject())
+      case 'done':
+        return this.#done(message.run, message.outcome)
+      default:
+        this.#requests.hear(message)
+    }
+  }
+
+  #detached(running: Running | undefined): void {
+    if (running === undefined) return
+    running.isDetached = true
+    running.work.detach?.()
+  }
+
+  #done(run: number, outcome: Outcome): void {
+    const running = this.#remove(run)
+    running?.resolve('error' in outcome ? outcome : { ...outcome, left: running.scope.left })
+  }
+
+  #remove(run: number): Running | undefined {
+    const running = this.#runs.get(run)
+    this.#runs.delete(run)
+    if (running !== undefined) running.scope.open = false
+    if (this.#runs.size === 0) this.#holdsUpReads = false
+    return running
+  }
+
+  /** Only methods may take as long as they like. A module, a constructor or `loadState` that hangs ends the thread. */
+  #take(): Promise<void> {
+    this.#taking = Promise.withResolvers()
+    const timer = this.#settings.clock.setTimer(ACTIVATE_MS, () =>
+      this.#lost(`its worker was not ready within ${ACTIVATE_MS} ms`),
+    )
+    return this.#taking.promise.finally(() => timer.cancel())
+  }
+
+  /** Reports the loss, once [executor-fails-alone]. */
+  #lost(cause: string, wasCancelled = false): void {
+    if (this.#over !== undefined) return
+    const error = new ExecutorLost(cause)
+    this.#over = error
+    if (this.#isOpen) this.#init.lost(this, cause, wasCancelled)
+    this.#close(error)
+  }
+
+  #close(error: ExecutorLost): void {
+    this.#over = error
+    this.#look.stop()
+    this.#reader?.end()
+    this.#requests.end()
+    this.#taking?.reject(error)
+    for (const { scope, reject } of this.#runs.values()) {
+      scope.open = false
+      reject(error)
+    }
+    this.#runs.clear()
+    this.#thread.end()
+  }
+}
+
+/** A host without room for another thread is not the fault of the class. */
+function started(startThread: StartThread, init: ThreadInit): Thread {
+  try {
+    return startThread(init)
+  } catch (error) {
+    throw new ExecutorLost(`its worker could not be started: ${textOf(error)}`)
+  }
+}
+
+/** Rebuilds an error of the class in this thread. */
+function thrownBy(frame: ErrorFrame): Error {
+  if (frame.name === UNFIT) return new UnfitState(frame.message)
+  return frame.kind === 'mesh' ? fromFrame(frame, () => undefined) : plainError(frame)
+}
+
+const CANCELLED = `its worker was ended, because it still computed ${GRACE_MS} ms after its work was cancelled`
+
+const { name: UNFIT } = new UnfitState('')

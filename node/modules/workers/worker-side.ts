@@ -1,0 +1,252 @@
+// The worker's side of an executor. Runs methods for the peer's thread, on the states that it gets from there
+// [states-in-commit-order].
+
+import { freeBuffer } from '../../../checkpoint/free-buffer.ts'
+import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { Builder } from '../../../checkpoint/records/pieces.ts'
+import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { ActorClasses, ActorContext } from '../../api/actor.ts'
+import { outside } from '../../api/running-call.ts'
+import type { Services } from '../../api/services.ts'
+import { Cancellation } from '../../kernel/call/cancellation.ts'
+import { afterCheckpoint } from '../../kernel/call/keys.ts'
+import { currentScope } from '../../kernel/call/scope.ts'
+import { Context } from '../../kernel/execute/context.ts'
+import type { Invocation, Outcome, Version } from '../../kernel/execute/executor.ts'
+import { LocalExecutor } from '../../kernel/execute/local-executor.ts'
+import { explain } from '../../kernel/execute/method-errors.ts'
+import { UnfitState } from '../../kernel/execute/migration.ts'
+import { toFrame } from '../../kernel/messages/remote-error.ts'
+import { ActorTypes } from '../../kernel/type/known-types.ts'
+import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import { moved, ownOutput, type ToWorker, takeClaim } from './messages.ts'
+import { type Line, PeerProxy } from './peer-proxy.ts'
+import { readingObject } from './reading-object.ts'
+import type { WorkerSideStart } from './thread.ts'
+
+export interface WorkerSideInit extends Line {
+  readonly start: WorkerSideStart
+  /** The module's URL, for errors. */
+  readonly module: string
+  /** The exports of the module. */
+  readonly classes: ActorClasses
+  readonly services?: Services | undefined
+}
+
+const NO_TIME_LIMIT = Number.POSITIVE_INFINITY
+
+export class WorkerSide {
+  readonly #info: TypeInfo
+  readonly #post: Line['post']
+  readonly #executor: LocalExecutor
+  readonly #peer: PeerProxy
+  readonly #cancellations = new Map<number, Cancellation>()
+  /** Those runs that are methods of workflows. */
+  readonly #workflows = new Set<number>()
+  #pieces: Builder | undefined
+  #copies = new StateCopies({})
+  /** About the size of the newest state. */
+  #bytes = 0
+  #fields: readonly string[] = []
+  readonly #isReader: boolean
+  /** In a reader: the `chain` of each run that has needed more than the state [reader-never-guesses]. */
+  readonly #declined = new WeakSet<readonly ActorKey[]>()
+  /** In a reader of a class with `getState`: an object that has the newest state, and runs nothing. */
+  #spare: LocalExecutor | undefined
+  readonly #makeExecutor: () => LocalExecutor
+
+  /** Throws the constructor's error, or UnfitState if the module does not have the class. */
+  constructor({ start, classes, services, module, post, ask, clock }: WorkerSideInit) {
+    this.#post = post
+    this.#isReader = start.isReader
+    const types = new ActorTypes(classes)
+    const info = findClass(types, start.type, module)
+    this.#info = info
+    this.#peer = new PeerProxy({ types, info, post, ask, clock })
+    const { actor, kv, index, states, changes, makeRef, present } = this.#peer
+    const needsObject = (): never => {
+      const chain = currentScope()?.chain
+      if (chain !== undefined) this.#declined.add(chain)
+      throw new TypeError(
+        `the second thread of ${start.context.key}, which answers reads, has only its state`,
+      )
+    }
+    const context = new Context(start.context, {
+      actor: actor as ActorContext['actor'],
+      kv,
+      index,
+      states,
+      changes,
+      present,
+      get services() {
+        return start.isReader ? needsObject() : services
+      },
+    })
+    const { maxBytes, init } = start
+    const strayed = (error: unknown): void => post({ t: 'strayed', error: toFrame(error) }, [])
+    const instance = start.isReader && !info.ownState ? readingObject(info, context, needsObject) : undefined
+    const limits = { maxBytes, makeRef, clock }
+    this.#makeExecutor = () => new LocalExecutor({ info, context, init, strayed, instance, limits })
+    this.#executor = this.#makeExecutor()
+  }
+
+  get initial(): Uint8Array {
+    return this.#executor.initial
+  }
+
+  hear(message: ToWorker): void {
+    switch (message.t) {
+      case 'piece':
+        this.#pieces ??= new Builder(this.#peer.makeRef)
+        return this.#pieces.add(message.bytes)
+      case 'begin':
+        return this.#begin(message)
+      case 'renew':
+        return this.#take(this.#executor.renew(this.#version()))
+      case 'changed':
+        return this.#changed(message)
+      case 'run':
+        if (message.claim !== undefined && !takeClaim(message.claim)) return
+        return this.#run(message)
+      case 'cancel':
+        this.#cancellations.get(message.run)?.cancel()
+        this.#workflows.delete(message.run)
+        return void this.#cancellations.delete(message.run)
+      default:
+        this.#peer.hear(message)
+    }
+  }
+
+  #begin({ isInitial, fields }: ToWorker & { readonly t: 'begin' }): void {
+    const { makeRef } = this.#peer
+    const state = (isInitial ? decodeUser(this.initial, makeRef) : this.#pieces!.value) as object
+    this.#pieces = undefined
+    this.#copies = new StateCopies(state)
+    this.#fields = fields
+    this.#spare = this.#executor
+    this.#take(this.#executor.begin(this.#version(), isInitial))
+  }
+
+  #take(taking: Promise<void>): void {
+    taking.then(
+      () => this.#post({ t: 'begun' }, []),
+      (error: unknown) => this.#post({ t: 'broken', error: toFrame(error) }, []),
+    )
+  }
+
+  #changed(change: ToWorker & { readonly t: 'changed' }): void {
+    this.#copies.apply(change.patches, this.#peer.makeRef, change.bytes)
+    freeBuffer(change.patches)
+    this.#bytes = change.bytes
+    this.#spare = undefined
+    this.#executor.changed(this.#version())
+  }
+
+  #version(): Version {
+    return { bytes: this.#bytes, copy: this.#copies.newest, fields: this.#fields }
+  }
+
+  #run({
+    run,
+    kind,
+    method,
+    args,
+    hasTaskQueue,
+    closure,
+    place,
+    seed,
+    chain,
+  }: ToWorker & { readonly t: 'run' }): void {
+    const cancellation = new Cancellation()
+    this.#cancellations.set(run, cancellation)
+    if (kind === 'workflow') this.#workflows.add(run)
+    const ofThisRun: readonly ActorKey[] = [...chain]
+    this.#peer.begin(run, ofThisRun)
+    let lastSeed = seed
+    const work: Invocation = {
+      kind,
+      method,
+      args,
+      closure,
+      detach: kind === 'watch' || kind === 'read' ? () => this.#post({ t: 'detach', run }, []) : undefined,
+      base: this.#version(),
+      // The peer's thread makes the calls of this run, and knows their low-water marks and time limits.
+      scope: {
+        seed: seed && (() => lastSeed ?? seed),
+        save: place
+          ? undefined
+          : (checkpoint) => {
+              if (checkpoint.hasUsedIds) lastSeed &&= afterCheckpoint(lastSeed)
+              return this.#peer.checkpoint(run, checkpoint)
+            },
+        lowWaterMarks: { own: 0, all: 0 },
+        chain: ofThisRun,
+        deadline: NO_TIME_LIMIT,
+        cancellation,
+        gate: () => this.#peer.pass(run),
+        taskQueue: hasTaskQueue ? this.#peer.taskQueue(run) : undefined,
+        lists: { workflows: () => this.#peer.workflows(run), alarms: () => this.#peer.alarms(run) },
+        flow: place && this.#peer.flow(run, place, cancellation),
+      },
+    }
+    const execute = () => (this.#isReader ? this.#read(work) : this.#executor.run(work))
+    new Promise<Outcome | undefined>((resolve) => resolve(outside(execute))).then(
+      (outcome) => this.#done(run, outcome && kind === 'watch' ? this.#encoded(method, outcome) : outcome),
+      (error: unknown) => this.#done(run, { error: toFrame(error) }),
+    )
+  }
+
+  /** Runs a read in a reader. Undefined if only the actor's own object can answer it [reader-never-guesses]. */
+  async #read(work: Invocation): Promise<Outcome | undefined> {
+    const { ownState } = this.#info
+    const outcome = await (ownState ? this.#readFields(work) : this.#executor.run(work))
+    const mayLackPrivate = !ownState && 'error' in outcome && outcome.error.name === 'TypeError'
+    return mayLackPrivate || this.#declined.has(work.scope.chain) ? undefined : outcome
+  }
+
+  /** Each read has an object to itself [own-state-is-exclusive]. */
+  async #readFields(work: Invocation): Promise<Outcome> {
+    const [spare, copy] = [this.#spare, work.base.copy.hold()]
+    this.#spare = undefined
+    try {
+      const executor = spare ?? this.#makeExecutor()
+      if (spare === undefined) await executor.begin(work.base, false)
+      const outcome = await executor.run(work)
+      if ('result' in outcome && copy === this.#copies.newest) this.#spare = executor
+      return outcome
+    } finally {
+      copy.letGo()
+    }
+  }
+
+  /** A value cannot leave this thread as it is. */
+  #encoded(method: string, outcome: Outcome): Outcome {
+    if ('error' in outcome || outcome.result.length > 0) return outcome
+    const { value, ...done } = outcome
+    try {
+      return { ...done, result: encodeUser(value, 'result') }
+    } catch (error) {
+      return { error: toFrame(explain(this.#info, method, error)) }
+    }
+  }
+
+  #done(run: number, outcome: Outcome | undefined): void {
+    // The closures of a workflow outlast its method, until the host cancels the run.
+    if (!this.#workflows.has(run)) this.#cancellations.delete(run)
+    if (outcome === undefined) return this.#post({ t: 'needsObject', run }, [])
+    if ('error' in outcome) return this.#post({ t: 'done', run, outcome }, [])
+    const result = ownOutput(outcome.result)
+    const patches = outcome.patches && ownOutput(outcome.patches)
+    this.#post({ t: 'done', run, outcome: { ...outcome, result, patches } }, moved(result, patches))
+  }
+}
+
+function findClass(types: ActorTypes, type: string, module: string): TypeInfo {
+  const info = types.find(type)
+  if (info !== undefined) return info
+  const has = types.names.length === 0 ? 'it exports none' : `it exports ${types.names.join(', ')}`
+  throw new UnfitState(
+    `${module} has no actor class ${type} for its worker: ${has}. Export the class under that name from the module that isolation names: export { … as ${type} }`,
+  )
+}

@@ -1,0 +1,36 @@
+// Runs the actors of classes with the option `isolation` in worker threads. See README.md.
+
+import type { Referent } from '../../../checkpoint/records/reference.ts'
+import type { Target } from '../../kernel/call/target.ts'
+import type { Kernel } from '../../kernel/kernel.ts'
+import type { Module } from '../../kernel/module.ts'
+import type { Queries } from '../queries/queries.ts'
+import type { PeerCalls } from './requests.ts'
+import { type StartThread, startWorkers } from './thread.ts'
+import { openWorkerExecutor } from './worker-executor.ts'
+
+export interface WorkersOptions {
+  /** For actors with isolation. Default: a worker thread for each. */
+  readonly startThread?: StartThread
+}
+
+export function workers(kernel: Kernel, queries: Queries, options: WorkersOptions): Module {
+  const { clock, pause, limits, client, types, checkOpen } = kernel.parts
+  const { startThread = startWorkers(clock) } = options
+  const target = (referent: Referent): Target => {
+    checkOpen()
+    return kernel.targetOf(referent)
+  }
+  const calls: PeerCalls = {
+    call: (to, method, args, options) => client.callBytes(target(to), method, args, options),
+    send: (to, method, args, options) => client.send(target(to), method, args, options),
+    watch: (to, method, args) => kernel.provided.watch(target(to), method, args, {}),
+    index: (type, name) => queries.index(type, name),
+    states: (type, names, options) => queries.readStates(types.find(type)?.type ?? type, names, options),
+    changes: (type, options) => queries.changes(type, options),
+    history: (of, options) => kernel.provided.history(target(of), options),
+    status: (of) => kernel.invokeOn(kernel.targetOf(of)).status(),
+  }
+  const parts = { clock, pause, maxBytes: limits.maxBytes, startThread, calls }
+  return { provides: { openIsolated: (wanted, isolation) => openWorkerExecutor(wanted, isolation, parts) } }
+}

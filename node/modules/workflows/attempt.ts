@@ -1,0 +1,215 @@
+// One attempt of a step, from its record to its outcome. It is the only part of a workflow that runs outside of turns, so
+// it changes nothing itself: it tells its run when it has updates or an outcome.
+
+import { hash } from 'node:crypto'
+import { encode } from '../../../checkpoint/records/codec.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
+import type { StepEntry, WorkflowHead } from '../../../checkpoint/records/workflows.ts'
+import { actorCaller } from '../../../mesh/ids.ts'
+import { StepTimeoutError } from '../../api/errors.ts'
+import { Cancellation } from '../../kernel/call/cancellation.ts'
+import { hashOf } from '../../kernel/call/keys.ts'
+import { GRACE_MS, NestedCalls } from '../../kernel/call/nested-calls.ts'
+import { type Rule, type RunOutcome, ruleFor } from '../../kernel/call/repeat-rules.ts'
+import { typeOfFrame } from '../../kernel/messages/error-type.ts'
+import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
+import { NO_LIMIT_MS } from '../../ports/timing.ts'
+import { type RunSpan, tracing } from '../../ports/tracing.ts'
+import type { FlowRequest } from './flow-requests.ts'
+import { invoke, NOTED, type WorkflowParts } from './parts.ts'
+import type { Place } from './places.ts'
+
+/** The time of a step without a `timeoutMs`. Longer than a model takes for an answer. */
+const STEP_MS = 10 * 60_000
+/** Compensation waits this long for a function that goes on after its time limit. Most clients of HTTP give up within it. */
+const OVERTIME_MS = 60_000
+
+/** How code of a workflow has ended. The result is encoded. */
+export type Ending =
+  | { readonly result: Uint8Array }
+  | { readonly error: ErrorFrame; readonly isMistake?: boolean }
+
+export class Attempt {
+  readonly #parts: WorkflowParts
+  readonly #wake: () => void
+  readonly #place: Place | undefined
+  readonly #cancellation = new Cancellation()
+  readonly #updated: () => void
+  #timer: { cancel(): void } | undefined
+  #span: RunSpan | undefined
+  #isOver = false
+  ending: Ending | undefined
+  /** Its function has begun and not returned, and is still worth waiting for. */
+  isAtWork = false
+  #outcome: RunOutcome = 'aborted'
+  /** When its function was asked to stop, on the monotonic clock. */
+  #stoppedAt = Number.POSITIVE_INFINITY
+  /** It was not allowed to clean up, so the step may hold a lock until its next attempt. */
+  isUnclean = false
+  /** Unique among the attempts of this object. */
+  id = ''
+  /** The step has made updates that are not stored yet. */
+  hasUpdates = false
+  isAborted = false
+
+  constructor(parts: WorkflowParts, wake: () => void, updated: () => void, place: Place | undefined) {
+    this.#place = place
+    this.#parts = parts
+    this.#wake = wake
+    this.#updated = updated
+  }
+
+  get retry(): Rule['retry'] {
+    return ruleFor('step', this.#outcome).retry
+  }
+
+  /** Call it in the turn that has recorded `step`. `isLast`: no attempt would follow. Rejects if the actor ends here. */
+  async run(
+    { id: workflow, key, method, trace, restored }: WorkflowHead,
+    step: StepEntry,
+    closure: number,
+    timeoutMs: number | undefined,
+    isLast: () => boolean,
+  ): Promise<void> {
+    const { entry, info, log, taskQueue, services } = this.#parts
+    const { name, attempts: attempt } = step
+    this.id = `${closure} ${attempt}`
+    const { n, lowWaterMark } = taskQueue.numberOf(step)
+    await log.whenDurable(log.sequence) // [attempt-after-commit]: the next host has to know of this attempt
+    if (this.#isOver) return
+    this.#span = tracing.tracer?.run({ type: info.name, method, step: name }, trace)
+    // A job has the same seeds in every mesh, and two meshes may use one outside service.
+    const stepKey = hash('sha256', `${services.firstMeshId()} ${key} ${name}`).slice(0, 32)
+    const args = encode([stepKey, attempt, this.id])
+    const id = { caller: actorCaller(entry.key, entry.incarnation), n, path: '' }
+    const seed = (): Seed => seedOfName(key, step)
+    const calls = new NestedCalls({
+      root: id,
+      seed,
+      ofStep: true,
+      restored,
+      isLast: () => this.#mayCleanUp(isLast()),
+    })
+    const waits = this.#parts.waits()
+    const limitMs = timeoutMs ?? STEP_MS
+    let isLate = false
+    const timeOut = (): void => {
+      if (calls.hasCleanedUp) this.#outcome = 'ambiguous'
+      this.fail({ error: toFrame(tooLong(name, limitMs, calls.hasCleanedUp)) })
+    }
+    const look = (): void => {
+      const now = services.clock.now()
+      // The default limit begins anew after a computation [only-computations-run-long].
+      const leftMs = (info.isolation === undefined ? waits.computedAt : now) + limitMs - now
+      if (timeoutMs === undefined && leftMs > 0 && !this.#cancellation.isCancelled) {
+        this.#timer = services.clock.setTimer(leftMs, look)
+        return
+      }
+      isLate = true
+      if (!isLast() || !calls.hasCalled) return timeOut()
+      this.#timer = services.clock.setTimer(GRACE_MS, timeOut) // [last-run-cleans-up]
+      this.#askToStop()
+    }
+    this.#timer = services.clock.setTimer(limitMs, look)
+    this.isAtWork = true
+    this.#place?.begun()
+    const outcome = await invoke(
+      this.#parts,
+      { kind: 'step', method, workflow, closure, args },
+      {
+        calls,
+        seed,
+        lowWaterMarks: { own: 0, all: lowWaterMark },
+        cancellation: this.#cancellation,
+        goesOn: () => !this.#isOver,
+        isOver: () => this.#isOver,
+        isTimed: timeoutMs !== undefined && timeoutMs < NO_LIMIT_MS,
+        waits,
+        span: this.#span,
+        flow: { place: 'step', ask: (request) => this.#hear(request) },
+      },
+    ).finally(() => this.#place?.free())
+    this.#stopWaiting()
+    if (this.#isOver) return
+    if (isLate) return timeOut()
+    const thrown = calls.ambiguity ?? ('error' in outcome ? outcome.error : undefined)
+    const [how, error] = thrown ? calls.threw(thrown) : (['returned'] as const)
+    this.#outcome = how
+    this.#end(error ? { error } : outcome)
+  }
+
+  /** [last-run-cleans-up] */
+  #mayCleanUp(isLast: boolean): boolean {
+    if (isLast) return !this.#isOver && this.#parts.services.clock.now() < this.#stoppedAt + GRACE_MS
+    this.isUnclean = true
+    this.#wake()
+    return false
+  }
+
+  #askToStop(): void {
+    this.#stoppedAt = Math.min(this.#stoppedAt, this.#parts.services.clock.now())
+    this.#cancellation.cancel()
+  }
+
+  /** Ends it with an error, whatever its function does or has returned. */
+  fail(ending: Ending): void {
+    this.#end(ending)
+    this.abort()
+    if (this.isAtWork)
+      this.#timer = this.#parts.services.clock.setTimer(OVERTIME_MS, () => this.#stopWaiting())
+  }
+
+  /** Asks its function to stop. One that has not begun never does, and `error` is its outcome. */
+  cancel(error: ErrorFrame): void {
+    if (this.isAtWork) this.#askToStop()
+    else if (!this.#isOver) this.fail({ error })
+  }
+
+  /** Discards the attempt's updates, and its outcome unless that has arrived. */
+  abort(): void {
+    this.#close('INTERRUPTED')
+    if (this.isAtWork) this.#place?.freeWithin(OVERTIME_MS)
+    else this.#place?.free()
+    this.isAborted = true
+    this.hasUpdates = false
+    this.#cancellation.cancel()
+  }
+
+  #stopWaiting(): void {
+    this.isAtWork = false
+    this.#timer?.cancel()
+    this.#wake()
+  }
+
+  #hear(request: FlowRequest): Promise<Uint8Array> {
+    if (request.kind === 'update') {
+      this.hasUpdates = !this.isAborted
+      this.#updated() // Also if they are dropped, which the executor learns in that turn.
+    } else if (request.kind === 'mistake' && !this.#isOver)
+      this.fail({ error: request.error, isMistake: true })
+    return NOTED
+  }
+
+  #end(ending: Ending): void {
+    this.ending = ending
+    this.#close('error' in ending ? typeOfFrame(ending.error) : undefined)
+    this.#wake()
+  }
+
+  #close(error: string | undefined): void {
+    if (!this.#isOver) this.#span?.end(error)
+    this.#isOver = true
+    this.#timer?.cancel()
+  }
+}
+
+/** For a step or a turn of the workflow with that key [seed-outlasts-restore]. */
+export const seedOfName = (
+  key: string,
+  { name, at, throws }: Pick<StepEntry, 'name' | 'at' | 'throws'>,
+): Seed => ({ id: hashOf(`name ${key} ${name}`), at: Math.floor(at), throws })
+
+const tooLong = (name: string, limitMs: number, hasCleanedUp: boolean): Error =>
+  new StepTimeoutError(
+    `the step "${name}" did not end within ${limitMs} ms. If it needs more time, give it a larger timeoutMs${hasCleanedUp ? '. It has called actors to clean up, so a retry repeats all its calls without an idempotencyKey' : ''}`,
+  )

@@ -1,0 +1,60 @@
+// Detects non-determinism in a replay. Unchanged code asks for all stored names (steps, turns and waits) before a new one.
+// Code that does not may have renamed a payment step, and would pay twice.
+
+import { encodeUser } from '../../../checkpoint/records/codec.ts'
+import type { StepEntry } from '../../../checkpoint/records/workflows.ts'
+import { BadInputError } from '../../api/errors.ts'
+import type { NameRequest } from './flow-requests.ts'
+
+/** The result of a wait whose time is over. */
+export const UNDEFINED = encodeUser(undefined, 'result').slice()
+
+export class Fit {
+  /** The stored names that the code has not asked for. A race has no effect of its own, so only the names in it count. */
+  readonly #missed: Map<string, StepEntry>
+  /** The highest start tick among the stored names that the code has asked for. */
+  #reached = 0
+  /** The first new name without `{ added: true }`. */
+  #unknown: string | undefined
+  /** The code has gone on to a stored name after that, so the new one may stand in for any that it has missed. */
+  #isAmongStored = false
+
+  constructor(steps: ReadonlyMap<string, StepEntry>) {
+    this.#missed = new Map([...steps].filter(([, step]) => step.kind !== 'race' && !isReset(step)))
+  }
+
+  asked({ name, kind, isAdded }: NameRequest, stored: StepEntry | undefined): void {
+    this.#missed.delete(name)
+    if (isAdded || kind === 'race') return
+    if (stored === undefined) this.#unknown ??= name
+    else {
+      this.#reached = Math.max(this.#reached, stored.tick)
+      this.#isAmongStored ||= this.#unknown !== undefined
+    }
+  }
+
+  /** Why the code must not go on or end. Ask when it has got all stored outcomes that it waits for. */
+  problem(end: 'returned' | 'cancelled' | undefined): Error | undefined {
+    if (this.#unknown === undefined && end === undefined) return undefined
+    const isDone = this.#unknown === undefined && end === 'returned'
+    const mayGo = (step: StepEntry): boolean =>
+      step.end === undefined
+        ? isDone && step.kind !== 'step'
+        : hasSucceeded(step) && (isDone || (step.end.tick < this.#reached && !this.#isAmongStored))
+    const missed = [...this.#missed.values()].find((step) => !mayGo(step))
+    return missed && unfit(missed, this.#unknown)
+  }
+}
+
+/** A retry of the dead letter has reset this name, and the corrected code may omit it. */
+const isReset = ({ kind, end, attempts, errors }: StepEntry): boolean =>
+  end === undefined && attempts === 0 && (kind === 'step' || kind === 'turn' || errors.length > 0)
+
+/** After any other outcome, the code has probably taken another way. */
+const hasSucceeded = ({ kind, end }: StepEntry): boolean =>
+  end?.how === 'done' && (kind !== 'until' || Buffer.compare(end.value, UNDEFINED) !== 0)
+
+const unfit = ({ name, end }: StepEntry, unknown: string | undefined): Error =>
+  new BadInputError(
+    `this workflow has "${name}" (${end?.how ?? 'open'}), but its code ${unknown === undefined ? 'ends without it' : `asks for "${unknown}" instead`}. Keep "${name}" while workflows have it, and give { added: true } to a name that was put before it. If the code is the same, it depends on a clock, chance or a variable that a name has set: return that from a step. Then retry`,
+  )

@@ -1,0 +1,347 @@
+// The `flow` that a workflow's method gets. It decides nothing: it checks what the code asks for, keeps its functions, and
+// tells the host (./run.ts), which runs them by their numbers.
+
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { inspect, types } from 'node:util'
+import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { BadInputError, StateError } from '../../api/errors.ts'
+import { checkNames } from '../../api/option-names.ts'
+import { outside } from '../../api/running-call.ts'
+import type {
+  RaceOptions,
+  Step,
+  StepOptions,
+  TurnOptions,
+  UntilOptions,
+  Workflow,
+} from '../../api/workflow-types.ts'
+import { type CallScope, currentScope } from '../../kernel/call/scope.ts'
+import type { Draft } from '../../kernel/draft/draft.ts'
+import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
+import { type RetryPolicy, retryPolicyOf } from '../../kernel/type/retry-policy.ts'
+import { MAX_AHEAD_MS, MAX_TIMEOUT_MS } from '../../ports/timing.ts'
+import {
+  type BranchId,
+  type FlowRequest,
+  type NameMarks,
+  type NameOptions,
+  type Site,
+  STORE_UPDATES,
+} from './flow-requests.ts'
+import { FrozenCopies, storing } from './frozen-copies.ts'
+import { limitOf } from './step-limit.ts'
+import type { Updates } from './updates.ts'
+
+const MAX_NAME_LENGTH = 256
+
+type Closure = (...args: never[]) => unknown
+/** Throws if the arguments of a name are wrong. */
+type Check = () => readonly [Closure, NameOptions]
+type Branches = Readonly<Record<string, () => unknown>>
+
+/** The branch whose code is running, also after an `await` and in the functions that it calls. */
+const runningBranch = new AsyncLocalStorage<{ readonly of: Flow; readonly id: BranchId }>()
+
+/** The flows of one object. */
+export class Flows {
+  readonly updates: Updates
+  readonly retry: RetryPolicy
+  readonly makeRef: MakeRef
+  readonly closures = new Map<number, Closure>()
+  #numbers = 0
+
+  constructor(retry: RetryPolicy, makeRef: MakeRef, updates: Updates) {
+    this.retry = retry
+    this.makeRef = makeRef
+    this.updates = updates
+    this.closures.set(STORE_UPDATES, (wanted: ReadonlySet<string>) =>
+      this.updates.store(currentScope()!.draft as Draft, wanted),
+    )
+  }
+
+  nextNumber(): number {
+    return ++this.#numbers
+  }
+
+  run(closure: number, args: readonly unknown[]): unknown {
+    return this.closures.get(closure)?.(...(args as never[]))
+  }
+}
+
+/** One run of a workflow's method. */
+export class Flow {
+  readonly #flows: Flows
+  readonly #scope: CallScope
+  readonly #copies = new FrozenCopies()
+  /** The numbers of the names so far. */
+  readonly #names = new Map<string, number>()
+  #batch: number | undefined
+
+  constructor(flows: Flows, scope: CallScope) {
+    this.#flows = flows
+    this.#scope = scope
+    scope.signal.addEventListener('abort', () => {
+      for (const closure of this.#names.values()) flows.closures.delete(closure)
+    })
+  }
+
+  /**
+   * Runs the method in its scope. That stays open for its other branches, and keeps their functions, until its signal is
+   * aborted. So this settles only if the method fails.
+   */
+  async run(id: string, args: Uint8Array, method: (...args: unknown[]) => unknown): Promise<never> {
+    let error: ErrorFrame | undefined
+    try {
+      await method(this.#api(id), ...this.#decode<unknown[]>(args))
+    } catch (thrown) {
+      error = toFrame(thrown)
+      if (error.code !== 'WORKFLOW_CANCELLED') throw thrown
+    }
+    this.#copies.checkBinaries()
+    void this.#tell({ kind: 'end', error })
+    return never()
+  }
+
+  #api(id: string): Workflow {
+    const { updates, retry } = this.#flows
+    return {
+      id,
+      step: (name, work, options = {}) =>
+        this.#name(name, () => [
+          attemptsOf(name, functionOf(name, work), updates),
+          stepOptions(name, options, retry),
+        ]),
+      turn: (name, work, options = {}) =>
+        this.#name(name, () => {
+          checkNames(options, MARKS, 'options')
+          return [this.#inTurn(name, work, () => true), { kind: 'turn', ms: undefined, ...marksOf(options) }]
+        }),
+      until: (name: string, look: () => unknown, options: UntilOptions = {}) =>
+        this.#name(name, () => {
+          checkNames(options, { ...MARKS, timeoutMs: true }, 'options')
+          const ms = options.timeoutMs === undefined ? undefined : durationOf(name, options.timeoutMs)
+          return [
+            this.#inTurn(name, unambiguous(name, look), isFound),
+            { kind: 'until', ms, ...marksOf(options) },
+          ]
+        }),
+      sleep: (name, ms, options = {}) =>
+        this.#name(name, () => {
+          checkNames(options, MARKS, 'options')
+          return [() => {}, { kind: 'sleep', ms: durationOf(name, ms), ...marksOf(options) }]
+        }),
+      race: (name, branches, options = {}) => this.#race(name, branches, options) as Promise<never>,
+      all: (branches) => this.#all(branches) as Promise<never>,
+    }
+  }
+
+  async #name(name: string, check: Check): Promise<never> {
+    const asked = this.#ask(name, check)
+    return asked === undefined ? never() : this.#decode<never>(await asked.outcome)
+  }
+
+  async #race(name: string, branches: Branches, options: RaceOptions): Promise<unknown> {
+    const asked = this.#ask(name, () => {
+      checkNames(options, { cancellable: true }, 'options')
+      return [() => {}, { kind: 'race', ms: undefined, keys: keysOf(name, branches), ...marksOf(options) }]
+    })
+    if (asked === undefined) return never()
+    const results = new Map(
+      Object.entries(branches).map(([key, work]) => [key, this.#branch({ fork: asked.closure, key }, work)]),
+    )
+    const errors: unknown[] = []
+    for (const result of results.values()) result.catch((error: unknown) => errors.push(error))
+    const winner = this.#decode<string>(await asked.outcome)
+    // A loser that could not undo its work must not go unnoticed.
+    for (const error of errors) if (toFrame(error).code !== 'WORKFLOW_CANCELLED') throw error
+    return { winner, value: await results.get(winner) }
+  }
+
+  async #all(branches: readonly (() => unknown)[]): Promise<unknown> {
+    const keys = this.#checked('flow.all', () => {
+      if (Array.isArray(branches) && branches.every(isFunction)) return Object.keys(branches)
+      throw new BadInputError('flow.all needs a list of functions: flow.all([() => flow.until(…), () => …])')
+    })
+    if (keys === undefined) return never()
+    const fork = this.#flows.nextNumber()
+    if (keys.length > 0) void this.#tell({ kind: 'all', fork, keys, site: this.#site() })
+    return Promise.all(branches.map((work, at) => this.#branch({ fork, key: `${at}` }, work)))
+  }
+
+  #branch(id: BranchId, work: () => unknown): Promise<unknown> {
+    const result = runningBranch.run({ of: this, id }, async () => work())
+    result.then(
+      () => void this.#tell({ kind: 'settled', branch: id, error: undefined }),
+      (error: unknown) => void this.#tell({ kind: 'settled', branch: id, error: toFrame(error) }),
+    )
+    return result
+  }
+
+  /** Undefined if the code gets no further. */
+  #ask(name: string, check: Check): { closure: number; outcome: Promise<Uint8Array> } | undefined {
+    const checked = this.#checked(name, () => {
+      checkName(name, this.#names)
+      this.#copies.checkBinaries()
+      return check()
+    })
+    if (checked === undefined) return undefined
+    const [work, options] = checked
+    const closure = this.#flows.nextNumber()
+    this.#names.set(name, closure)
+    this.#flows.closures.set(closure, work)
+    const outcome = this.#tell({ name, closure, site: this.#site(), ...options })
+    // The host may still ask what a wait has looked at [only-awaited-waits-take].
+    if (options.kind === 'until') return { closure, outcome }
+    return { closure, outcome: outcome.finally(() => this.#flows.closures.delete(closure)) }
+  }
+
+  /** Undefined if the run is over, or the check throws, which fails the workflow [bug-is-no-outcome]. */
+  #checked<Result>(name: string, check: () => Result): Result | undefined {
+    const [scope, current] = [this.#scope, currentScope()]
+    const inside = current?.owner === scope.owner ? current : scope
+    try {
+      checkPlace(name, inside)
+      return scope.open && !scope.signal.aborted ? check() : undefined
+    } catch (error) {
+      return void (inside.flow ? inside : scope).mistake(error)
+    }
+  }
+
+  #site(): Site {
+    // This microtask comes before any code that awaits the name, or a race with it.
+    if (this.#batch === undefined) void Promise.resolve().then(() => (this.#batch = undefined))
+    this.#batch ??= this.#flows.nextNumber()
+    const running = runningBranch.getStore()
+    return { branch: running?.of === this ? running.id : undefined, batch: this.#batch }
+  }
+
+  #inTurn(name: string, work: () => unknown, isKept: (result: unknown) => boolean): Closure {
+    const checked = atOnce(name, work)
+    return () => {
+      const result = storing(currentScope()!.draft as Draft, checked, isKept)
+      if (!isKept(result)) return undefined
+      this.#copies.checkBinaries()
+      return result
+    }
+  }
+
+  #decode<Value>(bytes: Uint8Array): Value {
+    return this.#copies.add(decodeUser(bytes, this.#flows.makeRef) as Value)
+  }
+
+  #tell(request: FlowRequest): Promise<Uint8Array> {
+    return outside(() => this.#scope.flow!.ask(request))
+  }
+}
+
+/** A new promise each time, so that its waiters can be garbage-collected. */
+const never = (): Promise<never> => new Promise(() => {})
+
+const isFound = (found: unknown): boolean => found !== undefined && found !== null && found !== false
+const isFunction = (work: unknown): boolean => typeof work === 'function'
+
+const MARKS = { cancellable: true, added: true } as const
+const marksOf = ({ cancellable, added }: TurnOptions): NameMarks => ({ cancellable, isAdded: added === true })
+
+function attemptsOf(name: string, work: (step: Step) => unknown, updates: Updates): Closure {
+  return (key: string, attempt: number, id: string) => {
+    const scope = currentScope()!
+    const updater = { id, name, scope, isOver: false }
+    const update: Step['update'] = (change) => {
+      const checked = atOnce('update', change)
+      const inside = currentScope()
+      if (inside?.flow?.place === 'update' && inside.owner === scope.owner) checked()
+      else updates.add(updater, checked)
+    }
+    return work({ key, attempt, signal: scope.signal, update })
+  }
+}
+
+/**
+ * The condition of a wait, which fails the workflow where the result could mean both "wait" and "go on". With
+ * `() => this.state.approvedBy`, an empty text would pass for an approval. With `() => this.state.votes.shift()`, a vote of
+ * `false` would go back into the list, and hold up all later ones.
+ */
+function unambiguous(name: string, look: () => unknown): () => unknown {
+  const checked = atOnce(name, look)
+  return () => {
+    const result = checked()
+    const scope = currentScope()!
+    if (result || result === undefined || isFound(result) === (scope.draft as Draft).isChanged) return result
+    throw scope.mistake(
+      new StateError(
+        isFound(result)
+          ? `the condition of "${name}" gave ${inspect(result)}, which could mean both to wait and to go on. To wait, return false, as in () => this.state.count > 0. To go on with that value, return it in an object: { value }`
+          : `the condition of "${name}" changed the state and gave ${result}, which means to wait, so the change would be dropped. To take such a value, return it in an object: () => list.length > 0 && { value: list.shift() }`,
+      ),
+    )
+  }
+}
+
+/** A turn that waited would keep the actor from its calls. */
+function atOnce(name: string, work: () => unknown): () => unknown {
+  if (types.isAsyncFunction(functionOf(name, work)))
+    throw new StateError(
+      `the function of "${name}" is asynchronous, but only that of a step may be. Remove async, and await things in flow.step. ref.send needs no await`,
+    )
+  return () => {
+    const result = work()
+    if (!types.isPromise(result)) return result
+    result.catch(() => {}) // nobody waits for it
+    throw new StateError(
+      `the function of "${name}" returned a promise, but only that of a step may. Await things in flow.step. For a send, write () => void ref.send.method()`,
+    )
+  }
+}
+
+function functionOf<Work>(name: string, work: Work): Work {
+  if (isFunction(work)) return work
+  throw new BadInputError(`"${name}" got no function. Put () => in front of its work`)
+}
+
+function keysOf(name: string, branches: Branches): readonly string[] {
+  const works = Object.values(branches ?? {})
+  if (works.length > 0 && works.every(isFunction)) return Object.keys(branches)
+  throw new BadInputError(
+    `the race "${name}" needs a function for each branch: flow.race('${name}', { reply: () => flow.until(…), timeout: () => flow.sleep(…) })`,
+  )
+}
+
+function checkPlace(name: string, { flow }: CallScope): void {
+  if (flow?.place !== 'workflow')
+    throw new BadInputError(
+      `"${name}" is inside a ${flow?.place === 'update' ? 'step' : (flow?.place ?? 'call')}. Use flow only in the workflow's method itself, and update(() => …) to change the state from a step`,
+    )
+}
+
+function checkName(name: string, used: ReadonlyMap<string, unknown>): void {
+  if (typeof name !== 'string' || name === '' || name.length > MAX_NAME_LENGTH || !name.isWellFormed())
+    throw new BadInputError(
+      `${inspect(name, { maxStringLength: 40 })} can't be a name in a workflow. Begin with a text of 1 to ${MAX_NAME_LENGTH} characters: flow.step('pay', () => …)`,
+    )
+  if (used.has(name))
+    throw new BadInputError(
+      `the name "${name}" is used twice in one workflow. Give each a name of its own, in a loop with its number: \`${name} \${i}\``,
+    )
+}
+
+function stepOptions(name: string, options: StepOptions, usual: RetryPolicy): NameOptions {
+  checkNames(options, { ...usual, ...MARKS, timeoutMs: true, limit: true }, 'options')
+  const { timeoutMs: ms, cancellable: _, added: __, limit, ...retry } = options
+  if (ms !== undefined && (typeof ms !== 'number' || !(ms > 0)))
+    throw new BadInputError(`timeoutMs of "${name}" is ${inspect(ms)}: give a number of milliseconds above 0`)
+  return {
+    kind: 'step',
+    ms: ms && Math.min(ms, MAX_TIMEOUT_MS),
+    retry: retryPolicyOf(`"${name}": options`, retry, usual),
+    limit: limitOf(name, limit),
+    ...marksOf(options),
+  }
+}
+
+/** A time in the past is no mistake: `sleep(name, at - Date.now())` gives one in later runs. */
+function durationOf(name: string, ms: number): number {
+  if (typeof ms === 'number' && ms <= MAX_AHEAD_MS) return Math.max(0, ms)
+  throw new BadInputError(`"${name}" can't wait for ${inspect(ms)}: give milliseconds, at most ten years`)
+}

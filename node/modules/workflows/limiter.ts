@@ -1,0 +1,117 @@
+// The actor that grants the slots ("places") of step limits. It keeps only counts per host; the steps wait there
+// (places.ts).
+//
+// - [slots-never-leak] A place belongs to a boot, and is free once the registry has that as dead. Each report replaces
+//   the last one. So neither a crash nor a lost answer leaks a place.
+// - [rate-counts-from-grant] A start counts from its grant until a whole period after its host has reported it. So
+//   delays in between cannot bring too many starts into one period.
+// - [slots-dealt-fairly] Free places are dealt out among the hosts that wait, beginning with the one that has waited
+//   longest.
+// - [freed-slot-is-announced] A host that has a share of the free places gets a hint. For those that only time frees, the
+//   last host that has reported asks again. If it waits no more, all others get a hint.
+
+import type { BootId } from '../../../mesh/ids.ts'
+import { Actor, type ActorClass } from '../../api/actor.ts'
+import { snapshot } from '../../api/snapshot.ts'
+import type { StepLimit } from '../../api/workflow-types.ts'
+import { BUILT_IN, LIMITS_TYPE } from '../../kernel/type/reserved.ts'
+import type { Clock } from '../../ports/ports.ts'
+import type { LimitGrant, LimitUse } from './limit-reports.ts'
+
+/** Each new account looks at this many others, so unused ones go faster than they come. */
+const SWEPT = 2
+const UNUSED: LimitUse = { waiting: 0, holding: 0, starting: 0 }
+
+interface Account {
+  /** The one that was served last comes last. */
+  readonly hosts: Map<BootId, LimitUse>
+  /** The oldest first. Each counts until that time of the wall clock. */
+  readonly starts: { until: number; readonly count: number }[]
+}
+
+/** A rate in whole starts: 0.5 a second is one in two seconds. */
+function rateOf({ perSecond = Infinity }: StepLimit): { readonly most: number; readonly periodMs: number } {
+  const most = Math.max(1, Math.floor(perSecond))
+  return { most, periodMs: perSecond === Infinity ? 0 : (1000 * most) / perSecond }
+}
+
+const sum = (numbers: Iterable<number>): number => [...numbers].reduce((a, b) => a + b, 0)
+
+/** [slots-dealt-fairly] */
+function shareOf(host: BootId, { hosts }: Account, free: number): number {
+  const wanted = [...hosts].map(([boot, { waiting }]) => ({ boot, waiting }))
+  const own = hosts.get(host)?.waiting ?? 0
+  let left = free
+  for (let round = 0; round < own; round++)
+    for (const { boot, waiting } of wanted) if (waiting > round && left-- <= 0 && boot === host) return round
+  return own
+}
+
+/** Writes nothing if nothing changes. */
+function note({ hosts, starts }: Account, host: BootId, use: LimitUse, until: number): void {
+  const { waiting, holding, starting } = hosts.get(host) ?? UNUSED
+  if (starting > use.starting) starts.push({ until, count: starting - use.starting }) // [rate-counts-from-grant]
+  if (use.waiting + use.holding === 0) hosts.delete(host)
+  else if (waiting !== use.waiting || holding !== use.holding || starting !== use.starting)
+    hosts.set(host, use)
+}
+
+export const limiterOn = (
+  clock: Clock,
+  isGone: (host: BootId) => boolean,
+  hint: (host: BootId, name: string) => void,
+): ActorClass =>
+  class Limiter extends Actor<{ accounts: Map<string, Account> }> {
+    static readonly actorName = LIMITS_TYPE
+    static readonly [BUILT_IN] = true
+    override state = { accounts: new Map<string, Account>() }
+
+    report(limit: StepLimit, host: BootId, use: LimitUse): LimitGrant {
+      const now = clock.wall()
+      const { most, periodMs } = rateOf(limit)
+      const until = now + periodMs
+      const account = this.#accountOf(limit.name, now)
+      const { hosts, starts } = account
+      note(account, host, use, until)
+      for (const gone of [...hosts.keys()].filter(isGone)) note(account, gone, UNUSED, until) // [slots-never-leak]
+      // The clock was set back, or the rate was raised.
+      for (const start of starts) if (start.until > until) start.until = until
+      while (starts.length > 0 && starts[0]!.until <= now) starts.shift()
+
+      const uses = [...hosts.values()]
+      const toRun = (limit.concurrency ?? Infinity) - sum(uses.map(({ holding }) => holding))
+      const toStart = most - sum(starts.map(({ count }) => count)) - sum(uses.map(({ starting }) => starting))
+      const places = shareOf(host, account, Math.min(toRun, toStart))
+      if (places > 0) {
+        hosts.delete(host) // [slots-dealt-fairly]
+        hosts.set(host, {
+          waiting: use.waiting - places,
+          holding: use.holding + places,
+          starting: use.starting + places,
+        })
+      }
+      const left = Math.min(toRun, toStart) - places
+      const leavesTimer = toRun > places && toStart <= places && use.waiting === places
+      for (const [other, { waiting }] of hosts)
+        if (other !== host && waiting > 0 && (leavesTimer || shareOf(other, account, left) > 0))
+          hint(other, limit.name) // [freed-slot-is-announced]
+      if (hosts.size + starts.length === 0) this.state.accounts.delete(limit.name)
+      return { places, fullForMs: toStart > places ? 0 : (starts[0]?.until ?? until) - now }
+    }
+
+    /** An app may have a name for each customer, so a new account removes some that are not in use. */
+    #accountOf(name: string, now: number): Account {
+      const { accounts } = this.state
+      if (!accounts.has(name)) {
+        for (const other of [...accounts.keys().take(SWEPT)]) {
+          const account = snapshot(accounts.get(other)!) as Account
+          accounts.delete(other)
+          const isUnused =
+            account.hosts.keys().every(isGone) && account.starts.every(({ until }) => until <= now)
+          if (!isUnused) accounts.set(other, account)
+        }
+        accounts.set(name, { hosts: new Map(), starts: [] })
+      }
+      return accounts.get(name)!
+    }
+  }

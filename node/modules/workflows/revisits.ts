@@ -1,0 +1,92 @@
+// Starts each actor once that a former owner passivated with waiting workflows. This peer may run newer code, in which
+// their waits end or their replay fails, and only running them shows that. Progress is not stored: the next owner finds the
+// remaining actors in the same way.
+
+import { NEVER } from '../../../checkpoint/records/records.ts'
+import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'
+import type { HostParts, Resident } from '../../kernel/host/residents.ts'
+import type { Due } from '../../kernel/storage/inventory/cold-segment-inventory.ts'
+import { sleep, within } from '../../ports/timing.ts'
+
+/** Twenty starts a second go unnoticed beside calls, and reach 70,000 actors in an hour. */
+const PAUSE_MS = 50
+/** A start that takes longer holds up no others. */
+const PATIENCE_MS = 1000
+const RETRY_MS = 5000
+const PAGE = 64
+
+/** A piece of the work. If it rejects, it is tried again after the others. */
+type Visit = () => Promise<void>
+
+const needsRevisit = ({ newest, shard }: Pick<Resident, 'newest' | 'shard'>): boolean =>
+  newest?.hasWorkflows === true && newest.segment.epoch < shard.epoch
+
+export class Revisits {
+  readonly #init: HostParts
+  /** In their order. The first one is under way. */
+  readonly #visits = new Set<Visit>()
+  #isRunning = false
+  #stopped = false
+
+  constructor(init: HostParts) {
+    this.#init = init
+  }
+
+  get isBusy(): boolean {
+    return this.#isRunning
+  }
+
+  /** For an actor that was copied or converted, whose new record no longer shows that it came from a former owner. */
+  addActor(name: Pick<Resident, 'key' | 'newest' | 'shard'>): void {
+    if (needsRevisit(name)) this.#add(() => this.#start(name.key, () => true))
+  }
+
+  /** `read` pages through the segment's inventory by due time, and returns nothing once the segment is gone. */
+  addSegment(
+    read: (after: Due, limit: number) => Promise<readonly Due[]>,
+    after: Due = [NEVER, parseActorKey('')],
+  ): void {
+    this.#add(async () => {
+      const lines = await read(after, PAGE)
+      for (const [, key] of lines) this.#add(() => this.#start(key, needsRevisit))
+      if (lines.length > 0) this.addSegment(read, lines.at(-1))
+    })
+  }
+
+  /** The visits wait while the mesh is paused. */
+  resume(): void {
+    if (!this.#isRunning) void this.#run()
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#visits.clear()
+  }
+
+  #add(visit: Visit): void {
+    if (this.#stopped) return
+    this.#visits.add(visit)
+    this.resume()
+  }
+
+  async #run(): Promise<void> {
+    if (this.#init.mesh.registry?.isPaused) return
+    this.#isRunning = true
+    for (const visit of this.#visits) {
+      await visit().catch(() => this.#init.clock.setTimer(RETRY_MS, () => this.#add(visit))) // no replica answers
+      this.#visits.delete(visit)
+    }
+    this.#isRunning = false
+  }
+
+  async #start(key: ActorKey, isWanted: (resident: Resident) => boolean): Promise<void> {
+    const { residents, clock } = this.#init
+    if (residents.shardOf(key) === undefined) return
+    await residents.with(key, async (resident) => {
+      if (resident.shard.status.kind !== 'running' || this.#stopped || !isWanted(resident)) return
+      if (resident.activation?.hasServed) return
+      await within(clock, residents.wake(resident), PATIENCE_MS, undefined)
+      await sleep(clock, PAUSE_MS)
+    })
+  }
+}

@@ -1,0 +1,199 @@
+// Keeps one run for each open workflow in the task queue of a live actor.
+//
+// An actor with a hundred waiting workflows wakes for one of them, or for a call. Replaying the others would show nothing new.
+//
+// - [waiting-workflow-stays-dormant] A workflow that this boot has run up to its waits gets no new run until one of them ends,
+//   or it is changed. That does not hold for an `until`, whose function has to see each state.
+
+import type { WorkflowEntry } from '../../../checkpoint/records/workflows.ts'
+import { outside } from '../../api/running-call.ts'
+import type { SleepNote } from '../../kernel/task-queue/sleepers.ts'
+import type { WorkflowRunner } from '../../kernel/task-queue/task-queue-runner.ts'
+import { pollUntil } from '../../ports/timing.ts'
+import type { Attempt } from './attempt.ts'
+import type { WorkflowParts } from './parts.ts'
+import type { Place } from './places.ts'
+import { WorkflowRun } from './run.ts'
+import { UpdateWriter } from './update-writer.ts'
+
+/** An actor that has to move waits this long for its steps. Moves that are only suggested do not begin during one. */
+const LAST_STEPS_MS = 5000
+
+/** A workflow without a run. */
+interface Dormant extends WorkflowEntry {
+  readonly dueAt: number
+  readonly places: readonly Place[]
+}
+
+const openIn = ({ steps }: WorkflowEntry) => [...steps.values()].filter(({ end }) => end === undefined)
+
+/** The end of its first wait for anything but these places. */
+const dueAtOf = (workflow: WorkflowEntry, places: readonly Place[]): number => {
+  const claiming = new Set(places.map(({ step }) => step))
+  return Math.min(
+    ...openIn(workflow).map(({ name, dueAt = Infinity }) => (claiming.has(name) ? Infinity : dueAt)),
+  )
+}
+
+/** [waiting-workflow-stays-dormant] */
+function onlyWaits(workflow: WorkflowEntry, places: readonly Place[]): boolean {
+  const waits = openIn(workflow).filter(({ kind }) => kind !== 'race')
+  if (waits.length === 0 || workflow.head.isCancelled || places.some(({ isWaiting }) => !isWaiting))
+    return false
+  return waits.every(({ kind, dueAt }) => kind !== 'until' && dueAt !== undefined)
+}
+
+export class WorkflowRuns implements WorkflowRunner {
+  readonly updates: UpdateWriter
+  readonly #parts: WorkflowParts
+  readonly #runs = new Map<string, WorkflowRun>()
+  readonly #dormant = new Map<string, Dormant>()
+  /** The keys of the workflows from before this object. */
+  readonly #resumed: ReadonlySet<string>
+  /** A test mesh holds back the waits that are due. */
+  #isHeld = false
+  #isMoving = false
+
+  constructor(parts: WorkflowParts, resumed: readonly { readonly key: string }[]) {
+    this.#parts = parts
+    this.updates = new UpdateWriter(parts, () => this.attempts)
+    this.#resumed = new Set(resumed.map(({ key }) => key))
+  }
+
+  get isBusy(): boolean {
+    return this.#runs.values().some(({ isQuiet }) => !isQuiet)
+  }
+  get hasHeld(): boolean {
+    return this.#runs.values().some(({ isHeld }) => isHeld)
+  }
+  /** The number of runs. */
+  get size(): number {
+    return this.#runs.size
+  }
+  get dueAt(): number {
+    if (this.#isHeld || !this.#mayBeginSteps()) return Infinity
+    return Math.min(...[...this.#runs.values(), ...this.#dormant.values()].map(({ dueAt }) => dueAt))
+  }
+  /** The running attempts of steps. */
+  get attempts(): readonly Attempt[] {
+    return [...this.#runs.values()].flatMap(({ attempts, awaited }) => [...attempts, ...awaited])
+  }
+
+  readonly #mayBeginSteps = (): boolean => !this.#isMoving && !this.#parts.services.isLeaving()
+
+  /** Takes over from the object that has passivated. */
+  inherit(note: SleepNote): void {
+    const claims = Map.groupBy(note.places, ({ workflow }) => workflow)
+    for (const workflow of this.#parts.log.taskQueue.workflows.all()) {
+      const { id, key, failure } = workflow.head
+      if (failure !== undefined) continue
+      const places = claims.get(key) ?? []
+      claims.delete(key)
+      this.#makeDormant(workflow, places)
+      // Only a run shows which workflows are held. A dormant one would count as due.
+      if (note.hasHeld || !onlyWaits(workflow, places)) this.#rouse(id)
+    }
+    for (const place of [...claims.values()].flat()) place.free()
+  }
+
+  /** Ends the runs that only wait, because memory is short and their actor cannot leave it. */
+  shed(): void {
+    for (const [id, run] of this.#runs) {
+      const workflow = this.#parts.log.taskQueue.workflows.get(id)
+      if (!workflow || !run.isQuiet || run.isHeld || run.hasOverdue || !onlyWaits(workflow, [])) continue
+      this.#runs.delete(id)
+      this.#makeDormant(workflow, run.takePlaces())
+      run.stop()
+    }
+  }
+
+  #makeDormant(workflow: WorkflowEntry, places: readonly Place[]): void {
+    const { id } = workflow.head
+    this.#dormant.set(id, { ...workflow, places, dueAt: dueAtOf(workflow, places) })
+    for (const place of places) place.park(() => this.#rouse(id))
+  }
+
+  /** Gives up all claims, for the time in which the actor sleeps. */
+  bequeath(): Pick<SleepNote, 'dueAt' | 'places'> {
+    const open = this.#parts.log.taskQueue.workflows
+      .all()
+      .filter(({ head }) => head.failure === undefined && !this.#runs.get(head.id)?.isHeld)
+    const places = open.map(
+      ({ head: { id } }) => this.#runs.get(id)?.takePlaces() ?? this.#dormant.get(id)?.places ?? [],
+    )
+    this.#dormant.clear()
+    return {
+      places: places.flat(),
+      dueAt: Math.min(...open.map((workflow, n) => dueAtOf(workflow, places[n]!))),
+    }
+  }
+
+  follow(): void {
+    const { log } = this.#parts
+    for (const [id, { head, places }] of this.#dormant)
+      if (log.taskQueue.workflows.get(id)?.head !== head && this.#dormant.delete(id))
+        for (const place of places) place.free()
+    for (const [id, run] of this.#runs) {
+      const workflow = log.taskQueue.workflows.get(id)
+      if (workflow && run.isOf(workflow) && workflow.head.failure === undefined) run.follow(workflow.head)
+      else if (this.#runs.delete(id)) run.stop()
+    }
+    for (const workflow of log.taskQueue.workflows.all()) {
+      const { id, failure } = workflow.head
+      if (failure === undefined && !this.#runs.has(id) && !this.#dormant.has(id)) this.#run(workflow, [])
+    }
+  }
+
+  #rouse(id: string): void {
+    const dormant = this.#dormant.get(id)
+    if (dormant !== undefined && this.#dormant.delete(id)) this.#run(dormant, dormant.places)
+  }
+
+  #run(workflow: WorkflowEntry, places: readonly Place[]): void {
+    const { id, key, method } = workflow.head
+    const run = new WorkflowRun(
+      this.#parts,
+      workflow,
+      this.#mayBeginSteps,
+      () => this.updates.heard(method),
+      places,
+    )
+    this.#runs.set(id, run)
+    outside(() => run.start(this.#resumed.has(key)).catch(() => {})) // The next object continues it.
+  }
+
+  stateChanged(): void {
+    for (const run of this.#runs.values()) run.stateChanged()
+  }
+
+  ring(): void {
+    const { services, taskQueue } = this.#parts
+    const now = services.clock.wall()
+    if (this.dueAt > now) return
+    const held = services.holdAlarm?.(this.dueAt)
+    this.#isHeld = held !== undefined
+    void held?.then(() => {
+      this.#isHeld = false
+      taskQueue.ring()
+    })
+    if (this.#isHeld) return
+    for (const [id, { dueAt }] of this.#dormant) if (dueAt <= now) this.#rouse(id)
+    for (const run of this.#runs.values()) if (run.dueAt <= now) run.wake()
+  }
+
+  /** Begins no more steps, and waits for the running ones. A peer that leaves has done that already, within its own limit. */
+  async finishSteps(): Promise<void> {
+    const { clock, isLeaving } = this.#parts.services
+    this.#isMoving = true
+    await pollUntil(clock, () => this.attempts.length === 0, LAST_STEPS_MS, isLeaving)
+  }
+
+  /** `isLost`: their thread is gone. */
+  stop(isLost = false): void {
+    for (const run of this.#runs.values()) run.stop(isLost)
+    this.#runs.clear()
+    for (const { places } of this.#dormant.values()) for (const place of places) place.free()
+    this.#dormant.clear()
+    this.updates.stop()
+  }
+}

@@ -1,0 +1,207 @@
+// The updates of one object's steps, from the moment when they are made until a turn stores them (ADR 0041).
+// They are optimistic transactions, because a step can neither wait for a turn nor keep its variables still until then.
+//
+// - [update-runs-at-once] An update runs at once, on the newest state and the updates before it. Its patch has copies
+//   of the values.
+// - [update-checks-read-set] That patch is stored only if no other write has changed the fields of the state that the update
+//   has read.
+// - [update-rerun-must-match] Otherwise it runs again. That counts only if it still makes its first patch from its
+//   first state.
+
+import { decodePatch } from '../../../checkpoint/records/codec.ts'
+import { isPlain, patched } from '../../../checkpoint/records/patches.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { StateCopies, type StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import { StateError } from '../../api/errors.ts'
+import { Cancellation } from '../../kernel/call/cancellation.ts'
+import { CallScope } from '../../kernel/call/scope.ts'
+import { difference, memberOf } from '../../kernel/draft/diff.ts'
+import { Draft } from '../../kernel/draft/draft.ts'
+import { plain } from '../../kernel/draft/draft-part.ts'
+import type { UnknownFields } from '../../kernel/draft/unknown-fields.ts'
+import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
+import { explainFrozen, storing } from './frozen-copies.ts'
+
+/** An attempt of a step. */
+export interface Updater {
+  readonly id: string
+  readonly name: string
+  readonly scope: CallScope
+  /** Its further updates are dropped. */
+  isOver: boolean
+}
+
+/** Stands for all fields. */
+const WHOLE = Symbol('whole')
+type Field = string | typeof WHOLE
+
+/** What one run of an update has done. */
+interface Effect {
+  readonly patch?: Uint8Array | undefined
+  readonly error?: ErrorFrame
+  /** The fields that it has read or written. */
+  readonly used: ReadonlySet<Field>
+  /** Those on which its patch depends. */
+  readonly read: ReadonlySet<Field>
+}
+
+interface Batch {
+  /** The states below share containers with it. */
+  readonly held: StateCopy
+  readonly before: object
+  readonly after: StateCopies
+  readonly updates: { readonly by: Updater; readonly change: () => unknown; readonly effect: Effect }[]
+  readonly updaters: Set<Updater>
+}
+
+export class Updates {
+  readonly #makeRef: MakeRef
+  readonly #frameOf: (error: unknown) => ErrorFrame
+  readonly #unknown: UnknownFields | undefined
+  #newest: StateCopy
+  #batch: Batch | undefined
+
+  constructor(
+    newest: StateCopy,
+    makeRef: MakeRef,
+    frameOf: (error: unknown) => ErrorFrame,
+    unknown: UnknownFields | undefined,
+  ) {
+    this.#unknown = unknown
+    this.#newest = newest
+    this.#makeRef = makeRef
+    this.#frameOf = frameOf
+  }
+
+  changed(newest: StateCopy): void {
+    this.#newest = newest
+    if (this.#batch?.updates.length !== 0) return
+    this.#batch.held.letGo()
+    this.#batch = undefined
+  }
+
+  /**
+   * [update-runs-at-once]. An error ends the attempt in the next turn, because the caller may be a callback that nobody
+   * awaits.
+   */
+  add(by: Updater, change: () => unknown): void {
+    if (by.isOver || !by.scope.open || by.scope.isOver?.()) return
+    const { after, updates, updaters } = this.#batch ?? this.#begin(this.#newest.state)
+    const effect = this.#effectOf(by, change, after)
+    this.#apply(effect, after)
+    updates.push({ by, change, effect })
+    by.isOver = effect.error !== undefined
+    if (!updaters.has(by)) void by.scope.flow!.ask({ kind: 'update' })
+    updaters.add(by)
+  }
+
+  /** Puts the updates of the `wanted` attempts into the draft of a turn. Returns the errors that end attempts, by their IDs. */
+  store(draft: Draft, wanted: ReadonlySet<string>): Map<string, ErrorFrame> {
+    const errors = new Map<string, ErrorFrame>()
+    if (this.#batch === undefined) return errors
+    const { held, before, updates } = this.#batch
+    const present = plain(draft.state) as object
+    const read = new Set(updates.flatMap(({ effect }) => [...effect.read]))
+    const stale = new Set([...read].filter((field) => difference(at(before, field), at(present, field))))
+    const [then, now] = [StateCopies.borrowing(before), StateCopies.borrowing(present)]
+    for (const { by, change, effect: first } of updates) {
+      let effect = first
+      if (!wanted.has(by.id) || errors.has(by.id)) effect = DROPPED
+      else if (first.error === undefined && overlap(first.read, stale)) {
+        effect = this.#effectOf(by, change, now) // [update-checks-read-set]
+        if (!isSame(first, this.#effectOf(by, change, then))) effect = { ...DROPPED, error: unrepeatable(by) } // [update-rerun-must-match]
+      }
+      if (effect !== first) for (const field of [...first.used, ...effect.used]) stale.add(field)
+      if (effect.error !== undefined) errors.set(by.id, effect.error)
+      by.isOver ||= !wanted.has(by.id) || errors.has(by.id)
+      this.#apply(first, then)
+      this.#apply(effect, now)
+      if (effect.patch) draft.state = patched(draft.state, decodePatch(effect.patch, this.#makeRef)!)
+    }
+    // The next updates may come before the record of these.
+    this.#begin(now.newest.state)
+    held.letGo()
+    return errors
+  }
+
+  #effectOf({ scope: step }: Updater, change: () => unknown, state: StateCopies): Effect {
+    const draft = new Draft(state.newest, undefined, this.#unknown)
+    const { lowWaterMarks, chain, deadline, owner, strayed } = step
+    const flow = { place: 'update', ask: step.flow!.ask } as const
+    const unused = {
+      id: undefined,
+      taskQueue: undefined,
+      cancellation: new Cancellation(),
+      gate: async () => {},
+    }
+    const scope = new CallScope({ ...unused, lowWaterMarks, chain, deadline, flow }, owner, draft, strayed)
+    try {
+      const fields = scope.run(() => storing(draft, () => fieldsIn(draft, change)))
+      return { ...fields, patch: draft.finish() }
+    } catch (error) {
+      return { ...DROPPED, error: this.#frameOf(explainFrozen(error)) }
+    } finally {
+      scope.open = false
+      draft.discard()
+    }
+  }
+
+  #begin(before: object): Batch {
+    this.#batch = {
+      held: this.#newest.hold(),
+      before,
+      after: StateCopies.borrowing(before),
+      updates: [],
+      updaters: new Set(),
+    }
+    return this.#batch
+  }
+
+  #apply({ patch }: Effect, state: StateCopies): void {
+    if (patch !== undefined) state.apply(patch, this.#makeRef, 0)
+  }
+}
+
+const DROPPED: Effect = { used: new Set(), read: new Set() }
+
+const at = (state: object, field: Field): unknown => (field === WHOLE ? state : memberOf(state, field))
+
+const overlap = (some: ReadonlySet<Field>, others: ReadonlySet<Field>): boolean =>
+  others.size > 0 && [...some].some((field) => field === WHOLE || others.has(field) || others.has(WHOLE))
+
+const isSame = (first: Effect, again: Effect): boolean =>
+  again.error === undefined && difference(first.patch, again.patch) === undefined
+
+/** Notes which fields of the draft's state the work uses. */
+function fieldsIn(draft: Draft, work: () => unknown): Effect {
+  const view = draft.state as Record<string | symbol, unknown>
+  const [used, read] = [new Set<Field>(), new Set<Field>()]
+  const using = (key: string | symbol, isRead = true): typeof view => {
+    const field = typeof key === 'string' ? key : WHOLE
+    used.add(field)
+    if (isRead) read.add(field)
+    return view
+  }
+  const noting = new Proxy(view, {
+    get: (_, key) => using(key)[key],
+    // Assigning a different number is a blind write: its patch does not depend on the old value.
+    set: (_, key, value) =>
+      Reflect.set(using(key, typeof value !== 'number' || value === view[key]), key, value),
+    has: (_, key) => key in using(key),
+    deleteProperty: (_, key) => delete using(key)[key],
+    getOwnPropertyDescriptor: (_, key) => Reflect.getOwnPropertyDescriptor(using(key), key),
+    ownKeys: () => Reflect.ownKeys(using(WHOLE)),
+  })
+  if (isPlain(view)) draft.state = noting
+  work()
+  if (draft.state === noting) draft.state = view
+  else using(WHOLE)
+  return { used, read }
+}
+
+const unrepeatable = ({ name }: Updater): ErrorFrame =>
+  toFrame(
+    new StateError(
+      `an update of "${name}" had to run again, because others had changed its fields of the state meanwhile, and then it did something else. Give it constants: const text = buffer, at = Date.now(); update(() => this.state.lines.push({ text, at }))`,
+    ),
+  )

@@ -1,0 +1,205 @@
+// Counts the open workflows of the shards here, and starts no actor. Memory and the lists of due times say which actors may
+// have any, so no other record is read. A sleeping one is read once, and again only after it has changed. All of this
+// happens on request, and is forgotten a minute after the last one.
+
+import { NEVER } from '../../../checkpoint/records/records.ts'
+import type { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
+import type { StepEntry } from '../../../checkpoint/records/workflows.ts'
+import { reasonOf } from '../../../checkpoint/store/errors.ts'
+import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
+import type { OpenWorkflow, WorkflowCount, WorkflowWait } from '../../api/workflow-types.ts'
+import type { HostParts, Resident } from '../../kernel/host/residents.ts'
+import { useOf } from '../../kernel/storage/compaction/uses.ts'
+import { type Due, FIRST_DUE } from '../../kernel/storage/inventory/cold-segment-inventory.ts'
+import { restore } from '../../kernel/storage/read/restore.ts'
+import { within } from '../../ports/timing.ts'
+import {
+  addCount,
+  COUNT_WAIT_MS,
+  comparePlaces,
+  type HostedWorkflows,
+  oldestOf,
+  placeInList,
+  type WorkflowsWanted,
+} from './open-workflow-requests.ts'
+
+/** Each takes some hundred bytes while somebody looks. */
+const MOST_ACTORS = 100_000
+const FORGET_MS = 60_000
+const NAMES_PER_PAGE = 1000
+/** Their states are in memory together, and their sizes are not known before. */
+const READS_AT_A_TIME = 8
+const MOST_WAITS = 3
+const ERROR_LENGTH = 200
+
+interface Counted {
+  readonly shard: ShardEntry
+  /** Identifies the record that was read. Undefined if the actor was awake. */
+  readonly record: string | undefined
+  /** That record was in a segment, so it is the newest while the shard keeps its segments and memory lacks the name. */
+  readonly isInSegment: boolean
+  readonly workflows: readonly OpenWorkflow[]
+}
+
+export class WorkflowCensus {
+  readonly #init: HostParts
+  /** Undefined while nobody looks, which also ends a running count. */
+  #counted: Map<ActorKey, Counted> | undefined
+  #counting: Promise<string> | undefined
+  #forgetting: { cancel(): void } | undefined
+
+  constructor(init: HostParts) {
+    this.#init = init
+  }
+
+  async answer({ type, method, after, limit }: WorkflowsWanted): Promise<HostedWorkflows> {
+    const { clock, mesh, boot } = this.#init
+    this.#forgetting?.cancel()
+    this.#forgetting = clock.setTimer(FORGET_MS, () => this.stop())
+    const counted = this.#counted ?? new Map<ActorKey, Counted>()
+    this.#counted = counted
+    this.#counting ??= this.#count(counted)
+      .catch(reasonOf)
+      .finally(() => {
+        this.#counting = undefined
+      })
+    const doubt = await within(clock, this.#counting, COUNT_WAIT_MS, 'it is still counting')
+    const counts = new Map<string, WorkflowCount>()
+    let page: OpenWorkflow[] = []
+    for (const { shard, workflows } of counted.values()) {
+      if (mesh.registry?.shards.get(shard.key)?.owner !== boot) continue
+      for (const each of workflows) {
+        const retrying = each.waitsFor.some(({ error }) => error !== undefined) ? 1 : 0
+        addCount(counts, {
+          type: each.type,
+          method: each.method,
+          open: 1,
+          retrying,
+          oldestAt: each.startedAt,
+        })
+        if (each.type !== (type ?? each.type) || each.method !== (method ?? each.method)) continue
+        if (after === undefined || comparePlaces(placeInList(each), after) > 0) page.push(each)
+      }
+      if (page.length > 2 * limit) page = oldestOf(page, limit)
+    }
+    return { counts: [...counts.values()], workflows: oldestOf(page, limit), doubt }
+  }
+
+  stop(): void {
+    this.#forgetting?.cancel()
+    this.#counted = undefined
+  }
+
+  /** Resolves with the reason why some are missing, or an empty text. */
+  async #count(counted: Map<ActorKey, Counted>): Promise<string> {
+    const { residents, mesh } = this.#init
+    const names = await this.#candidates()
+    let doubt = names.size > MOST_ACTORS ? `it counts those of only ${MOST_ACTORS} actors` : ''
+    for (const key of counted.keys()) if (!names.has(key)) counted.delete(key)
+    const read = async (key: ActorKey): Promise<void> => {
+      const [before, shard] = [counted.get(key), residents.shardOf(key)]
+      if (shard === undefined) return
+      if (before?.isInSegment && before.shard.segments === shard.segments && !residents.inMemory(key, shard))
+        return
+      try {
+        counted.set(key, await residents.with(key, (resident) => this.#read(resident, before)))
+      } catch (error) {
+        doubt ||= `${key} cannot be read: ${reasonOf(error)}`
+      }
+    }
+    for (const left = names.values(); ; ) {
+      const some = Array.from({ length: READS_AT_A_TIME }).flatMap(() => left.next().value ?? [])
+      if (this.#counted !== counted) return 'its count was interrupted'
+      if (some.length === 0) return doubt
+      await mesh.background.spend('backfill', some.length)
+      await Promise.all(some.map(read))
+    }
+  }
+
+  /** Includes names whose newer records have no workflows any more. */
+  async #candidates(): Promise<ReadonlySet<ActorKey>> {
+    const { residents, reader, mesh, boot } = this.#init
+    const names = new Set(residents.withWorkflows().take(MOST_ACTORS + 1))
+    const own = [...(mesh.registry?.shards.values() ?? [])].filter(({ owner }) => owner === boot)
+    const unread = own.map((shard) => ({
+      ...shard,
+      segments: shard.segments.filter((each) => mayHaveWorkflows(each) && !residents.isInMemory(each, shard)),
+    }))
+    const journals = new Set(unread.flatMap(({ segments }) => segments.map(({ journal }) => journal)))
+    for (const journal of Array.from(journals, (key) => mesh.registry!.journals.get(key)!)) {
+      const { extent, shards } = useOf(journal, unread)!
+      const add = async (from: Due, until: number): Promise<void> => {
+        for (let after: Due | undefined = from; after && after[0] <= until && names.size <= MOST_ACTORS; ) {
+          const lines = await reader.due(extent, after, NAMES_PER_PAGE)
+          for (const [at, key] of lines)
+            if (at <= until && names.size <= MOST_ACTORS && shards.has(mesh.registry!.shards.keyOf(key)))
+              names.add(key)
+          after = lines.at(-1)
+        }
+      }
+      // The record of an actor that was active does not say whether it has workflows. Its time is its block's number.
+      await add(FIRST_DUE, extent.length)
+      await add([NEVER, FIRST_DUE[1]], NEVER)
+    }
+    return names
+  }
+
+  async #read(
+    { key, shard, last, newest, written, activation }: Resident,
+    before: Counted | undefined,
+  ): Promise<Counted> {
+    const log = activation?.log.now
+    if (log !== undefined || last === undefined)
+      return {
+        shard,
+        record: undefined,
+        isInSegment: false,
+        workflows: log ? openIn(key, log.taskQueue) : [],
+      }
+    const found = { shard, record: `${last.incarnation} ${last.sequence}`, isInSegment: newest !== undefined }
+    if (before?.record === found.record) return { ...found, workflows: before.workflows }
+    if (last.absence || (newest?.wakeAt !== undefined && !newest.hasWorkflows))
+      return { ...found, workflows: [] }
+    const { taskQueue, bytes } = await restore(
+      this.#init,
+      key,
+      { ...written!, incarnation: last.incarnation },
+      true,
+    )
+    await this.#init.mesh.background.spend('backfill', 0, bytes)
+    return { ...found, workflows: openIn(key, taskQueue) }
+  }
+}
+
+/** Without the failed ones, which are dead letters. */
+const openIn = (actor: ActorKey, { workflows }: TaskQueue): readonly OpenWorkflow[] =>
+  workflows
+    .all()
+    .filter(({ head }) => head.failure === undefined)
+    .map(({ head: { id, method, startedAt, isCancelled }, steps }) => ({
+      type: typeOfActor(actor),
+      name: nameOfActor(actor),
+      id,
+      method,
+      status: isCancelled ? 'cancelled' : 'running',
+      startedAt,
+      waitsFor: [...steps.values()]
+        .filter(({ end }) => end === undefined)
+        .sort((a, b) => b.errors.length - a.errors.length)
+        .slice(0, MOST_WAITS)
+        .map(waitOf),
+    }))
+
+const waitOf = ({ name, kind, isRunning, at, dueAt, errors }: StepEntry): WorkflowWait => ({
+  name,
+  kind,
+  status: isRunning ? 'running' : 'waiting',
+  since: at,
+  ...(Number.isFinite(dueAt) && { dueAt: dueAt! }),
+  ...(errors.length > 0 && { error: errors.at(-1)!.text.slice(0, ERROR_LENGTH).toWellFormed() }),
+})
+
+/** An actor that was active is due at the number of its block. */
+const mayHaveWorkflows = ({ length, survey, dueFrom = 0 }: Segment): boolean =>
+  length > 0 && (survey !== 'plain' || dueFrom <= length)

@@ -1,0 +1,33 @@
+// What the retry of a failed workflow forgets. A payment that has failed should get new attempts. But if the code has
+// reacted to that error and cancelled the booking, the error must stay: otherwise the customer would pay for nothing.
+//
+// - [retry-keeps-handled-errors] A retry forgets only the errors after the last name that has begun because of an error.
+//
+// The records show only that a name has begun after an error. It may also belong to another branch, which simply went
+// on. A dry run tells them apart (./run.ts): it withholds the errors, and sees which names the code still reaches.
+
+import type { StepEntry } from '../../../checkpoint/records/workflows.ts'
+
+/** The names that may have had an effect, in the order of their beginnings. */
+export const begunAmong = (steps: readonly StepEntry[]): readonly StepEntry[] =>
+  steps.filter(({ kind, attempts, end }) => kind !== 'race' && (end?.how !== 'cancelled' || attempts > 0))
+
+/** The names that have failed after a tick. A race that an error has decided runs again, so they include its losers. */
+export function failedAfter(steps: readonly StepEntry[], tick: number): readonly StepEntry[] {
+  const ended = (how: string, after: number) =>
+    steps.filter(({ end }) => end?.how === how && end.tick > after)
+  const failed = ended('failed', tick)
+  const races = failed.flatMap(({ kind, end }) => (kind === 'race' && end ? end.tick : []))
+  return [...failed, ...ended('cancelled', Math.min(...races))]
+}
+
+/** Gives a name new attempts. If it was interrupted, they find its calls again [interrupted-step-keeps-number]. */
+export const reopened = ({ interruptedN: n = 0, ...step }: StepEntry): StepEntry => ({
+  ...step,
+  n,
+  attempts: 0,
+  lostAttempts: undefined,
+  isRunning: false,
+  dueAt: undefined,
+  end: undefined,
+})

@@ -1,0 +1,163 @@
+// What a running call does to its actor's workflows. These are only changes of the task queue: ../workflow/ follows them.
+
+import type { TaskQueue, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { StepEntry, WorkflowHead } from '../../../checkpoint/records/workflows.ts'
+import { BadInputError, TaskQueueFullError, UnknownMethodError } from '../../api/errors.ts'
+import type { WorkflowsView } from '../../api/running-call.ts'
+import type { WorkflowStatus } from '../../api/workflow-types.ts'
+import { checkId, MAX_WORKFLOWS, storedArguments } from '../../kernel/task-queue/limits.ts'
+import type { TaskQueueServices } from '../../kernel/task-queue/services.ts'
+import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import { traceForLater } from '../../ports/tracing.ts'
+import { begunAmong, failedAfter, reopened } from './workflow-retry.ts'
+
+export interface WorkflowsDraftInit extends Pick<TaskQueueServices, 'withdrawLetter'> {
+  readonly taskQueue: TaskQueue
+  readonly info: TypeInfo
+  /** The next number [task-numbers-increase]. */
+  readonly take: () => number
+  /** The ID for the seed of new work, which `what` describes and which has taken that number. */
+  readonly seedFor: (what: string, n: number) => string
+  /** Wall-clock milliseconds. */
+  readonly wall: () => number
+}
+
+export const workflowStatus = ({
+  id,
+  method,
+  startedAt,
+  isCancelled,
+  failure,
+}: WorkflowHead): WorkflowStatus => ({
+  id,
+  method,
+  status: failure ? 'failed' : isCancelled ? 'cancelled' : 'running',
+  startedAt,
+  ...(failure && { error: failure.text }),
+})
+
+export const withQueued = (head: WorkflowHead): WorkflowStatus[] =>
+  head.next
+    ? [workflowStatus(head), { ...workflowStatus(head.next), status: 'queued' }]
+    : [workflowStatus(head)]
+
+/** Removes a workflow, and begins the one that has waited for its ID. */
+export const endOf = ({ id, next }: WorkflowHead): TaskQueueChange[] =>
+  next
+    ? [
+        ['finished', id],
+        ['workflow', next],
+      ]
+    : [['finished', id]]
+
+export class WorkflowsDraft implements WorkflowsView {
+  readonly #init: WorkflowsDraftInit
+  /** In onActivate, which can run at any time, and so must not replace a failed workflow. */
+  readonly #isStart: boolean
+  readonly #changes: TaskQueueChange[]
+  readonly #heads: Map<string, WorkflowHead>
+  /** The key of the workflow whose turn this is. */
+  own: string | undefined
+
+  constructor(init: WorkflowsDraftInit, changes: TaskQueueChange[], isStart: boolean) {
+    this.#isStart = isStart
+    this.#init = init
+    this.#changes = changes
+    this.#heads = new Map(init.taskQueue.workflows.heads.map((head) => [head.id, head]))
+  }
+
+  start(id: string, method: string, values: readonly unknown[]): boolean {
+    const { info, take, seedFor, wall } = this.#init
+    checkId('a workflow', id)
+    checkRunnable(info, method)
+    const args = storedArguments('a workflow', info.name, method, values)
+    const before = this.#heads.get(id)
+    if (this.#isStart && before?.failure !== undefined) return false
+    const open = before?.failure === undefined ? before : undefined
+    const isOwn = open?.key === this.own
+    // A loop must not escape from its cancellation by starting its successor.
+    if (open !== undefined && (open.isCancelled ? isOwn || open.next !== undefined : !isOwn)) return false
+    if (before === undefined && this.#heads.size >= MAX_WORKFLOWS)
+      throw new TaskQueueFullError(
+        `${info.name} has ${MAX_WORKFLOWS} open or failed workflows, which is its limit. Give each job an actor of its own, or keep a list in the state that one workflow works through`,
+      )
+    if (before !== undefined && !open?.isCancelled) this.#remove(before)
+    const n = take()
+    const head = {
+      id,
+      key: seedFor(`workflow ${id}`, n),
+      method,
+      args,
+      version: info.workVersion,
+      startedAt: Math.floor(wall()),
+      ...traceForLater(),
+    }
+    this.#set(open?.isCancelled ? { ...open, next: head } : head, n)
+    return true
+  }
+
+  cancel(id: string): boolean {
+    const head = this.#heads.get(id)
+    // A second cancellation must not remove the compensation, even if that has failed.
+    if (head === undefined || (head.isCancelled && head.next === undefined)) return false
+    if (head.failure !== undefined && !head.isCancelled) this.#remove(head)
+    else this.#set({ ...head, isCancelled: true, next: undefined })
+    return true
+  }
+
+  list(): readonly WorkflowStatus[] {
+    return [...this.#heads.values()].flatMap(withQueued)
+  }
+
+  /** Removes a workflow in any condition. False if there is none. */
+  terminate(id: string): boolean {
+    const head = this.#heads.get(id)
+    if (head !== undefined) this.#remove(head)
+    if (head?.next !== undefined) this.#set(head.next)
+    return head !== undefined
+  }
+
+  /** Retries or drops a failed workflow for its dead letter, unless the workflow was replaced meanwhile. */
+  resolve(how: 'retry' | 'drop', id: string, key: string): void {
+    const workflow = this.#init.taskQueue.workflows.get(id)
+    if (workflow?.head.key !== key || workflow.head.failure === undefined) return
+    if (how === 'drop') return void this.#changes.push(...endOf(workflow.head))
+    const head = { ...workflow.head, failure: undefined, isUnfit: undefined }
+    if (workflow.head.isUnfit) return this.#set(head)
+    const steps = [...workflow.steps.values()]
+    const failed = failedAfter(steps, begunAmong(steps).at(-1)?.tick ?? 0) // [retry-keeps-handled-errors]
+    // Whoever retries a restored workflow has checked what it did before [step-calls-outlast-restore].
+    this.#set({ ...head, restored: undefined, needsDryRun: failedAfter(steps, 0).length > failed.length })
+    for (const step of steps) {
+      const isStuck = step.end ? failed.includes(step) : step.kind === 'step'
+      if (isStuck || (head.isCancelled && isSkipped(step))) this.#changes.push(['step', id, reopened(step)])
+    }
+  }
+
+  #set(head: WorkflowHead, drawn = 0): void {
+    this.#heads.set(head.id, head)
+    this.#changes.push(['workflow', head, drawn])
+  }
+
+  #remove({ id, key, failure }: WorkflowHead): void {
+    this.#heads.delete(id)
+    this.#changes.push(['finished', id])
+    if (failure !== undefined) this.#changes.push(this.#init.withdrawLetter(this.#init.take(), key))
+  }
+}
+
+/** A cancellation has kept its function from running. Corrected code may declare that it has to run. */
+const isSkipped = ({ kind, attempts, end }: StepEntry): boolean =>
+  end?.how === 'cancelled' && attempts === 0 && (kind === 'step' || kind === 'turn')
+
+/** Throws if the class cannot run that method as a workflow. */
+export function checkRunnable({ name, allMethods, ownState }: TypeInfo, method: string): void {
+  if (ownState)
+    throw new BadInputError(
+      `${name} keeps its state in its own fields, so it can't have workflows. Keep it in this.state, without getState and loadState`,
+    )
+  if (!allMethods.has(method))
+    throw new UnknownMethodError(
+      `${name} has no method ${JSON.stringify(method)} for a workflow. It needs one of the class, which it can find again after a restart: async _work(flow: Workflow) { … }, and this.workflows.start('an id', this._work)`,
+    )
+}

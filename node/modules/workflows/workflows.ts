@@ -1,0 +1,53 @@
+// Workflows: methods whose steps are stored, so that they can wait for days. See README.md.
+
+import { peerOfBoot } from '../../../mesh/ids.ts'
+import type { ActorClass } from '../../api/actor.ts'
+import { BadInputError } from '../../api/errors.ts'
+import { outside } from '../../api/running-call.ts'
+import { checkHost } from '../../driver/rights.ts'
+import { isOver } from '../../kernel/activation/callers.ts'
+import type { Kernel } from '../../kernel/kernel.ts'
+import type { Module } from '../../kernel/module.ts'
+import { LIMITS_TYPE, TERMINATE } from '../../kernel/type/reserved.ts'
+import { shardOf } from '../kv/limits.ts'
+import { HINT_MS, type LimitGrant, SLOT } from './limit-reports.ts'
+import { limiterOn } from './limiter.ts'
+import { OpenWorkflows } from './open-workflows.ts'
+
+export class Workflows implements Module {
+  readonly actors: readonly ActorClass[]
+  readonly open: OpenWorkflows
+  readonly #kernel: Kernel
+
+  constructor(kernel: Kernel) {
+    const { mesh, clock, client, hosting } = kernel.parts
+    const limiter = limiterOn(
+      clock,
+      (host) => isOver(mesh.registry, host),
+      (host, name) => {
+        outside(() => mesh.ask(peerOfBoot(host), SLOT, name, HINT_MS)).catch(() => {}) // That host also asks by itself.
+      },
+    )
+    mesh.answer(SLOT, (name) => hosting().host.places.hinted(name))
+    kernel.unhooked.reportUse = (...report) =>
+      client.call(
+        kernel.target(LIMITS_TYPE, shardOf(report[0].name)),
+        'report',
+        report,
+      ) as Promise<LimitGrant>
+    this.#kernel = kernel
+    this.actors = [limiter]
+    this.open = new OpenWorkflows(kernel.parts)
+  }
+
+  async terminate(type: string | ActorClass, name: string, id: string): Promise<void> {
+    const { mesh, client } = this.#kernel.parts
+    const target = this.#kernel.appTarget(type, name)
+    checkHost(mesh, 'terminating a workflow')
+    await this.#kernel.directory.entryOf(target.key)
+    if (!(await client.call(target, TERMINATE, [id], {}, 'system')))
+      throw new BadInputError(
+        `${target.key} has no workflow "${id}". "mesh explain ${target.key}" shows those that have not ended`,
+      )
+  }
+}

@@ -1,0 +1,49 @@
+// The actor runtime of one peer: the kernel, and this list of modules. A module gets those that it builds on as arguments.
+// Clock and mesh are arguments too, so the runtime is the same in the simulator.
+
+import { Kernel, type KernelInit } from './kernel/kernel.ts'
+import { type ConsumersOptions, DeclaredConsumers } from './modules/consumers/declared-consumers.ts'
+import { Eraser } from './modules/erasure/eraser.ts'
+import { DeclaredJobs, type JobsOptions } from './modules/jobs/declared-jobs.ts'
+import { keyValueStore } from './modules/kv/module.ts'
+import { Past, type PastOptions } from './modules/past/past.ts'
+import { Queries, type QueriesOptions } from './modules/queries/queries.ts'
+import { RecheckLog } from './modules/rechecks/recheck-log.ts'
+import { Watches } from './modules/watches/watches.ts'
+import { type WorkersOptions, workers } from './modules/workers/workers.ts'
+import { Workflows } from './modules/workflows/workflows.ts'
+
+export type RuntimeInit = KernelInit &
+  PastOptions &
+  QueriesOptions &
+  JobsOptions &
+  ConsumersOptions &
+  WorkersOptions
+
+/** The hooks of a test mesh, which moves its clock only while the test waits for the mesh. */
+export type Harness = NonNullable<RuntimeInit['harness']>
+
+export class Runtime extends Kernel {
+  readonly past: Past
+  readonly watches: Watches
+  readonly queries: Queries
+  readonly workflows: Workflows
+  readonly jobs: DeclaredJobs
+  readonly consumers: DeclaredConsumers
+  readonly eraser: Eraser
+
+  constructor(init: RuntimeInit) {
+    super(init)
+    this.past = this.add(new Past(this, init))
+    this.watches = this.add(new Watches(this))
+    this.queries = this.add(new Queries(this, this.past, this.watches, init))
+    this.workflows = this.add(new Workflows(this))
+    this.jobs = this.add(new DeclaredJobs(this, init))
+    this.consumers = this.add(new DeclaredConsumers(this, this.queries, init))
+    this.eraser = this.add(new Eraser(this, this.past, this.queries))
+    this.add(keyValueStore(this))
+    this.add(workers(this, this.queries, init))
+    this.add({ actors: [RecheckLog] })
+    this.start()
+  }
+}
