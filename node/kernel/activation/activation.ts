@@ -291,9 +291,7 @@ export class Activation {
     if (idleMs === 0 && !isUrgent) return false
     if (phase !== 'serving') return phase === 'idle'
     const isIdle = this.#live!.isIdleSince(services.clock.now() - (isUrgent ? 0 : idleMs), isUrgent)
-    const watches = services.watches.of(this.entry.key)
-    // Each change of an input would start it again, and a start runs all its watches.
-    return isIdle && watches?.catchingUp === undefined && (isUrgent || !watches?.hasQueries)
+    return isIdle && services.observers.of(this.entry.key).every((each) => each.mayRest?.(isUrgent) ?? true)
   }
 
   /** Called when a call comes or ends, a workflow records something, or the phase changes. */
@@ -572,7 +570,7 @@ export class Activation {
     this.#servedFrom = live.log.sequence
     live.log.wakeAt = undefined
     live.serve()
-    this.#init.services.watches.of(this.entry.key)?.changed() // by a migration or an admin call
+    this.#init.services.observers.tell(this.entry.key, 'invalidated') // by a migration or an admin call
     this.#tellWakers()
   }
 
@@ -580,13 +578,15 @@ export class Activation {
     const { services } = this.#init
     const live = this.#live ?? this.#activator.take() // `onActivate` may have deleted the actor
     const { log } = live
-    const shown = (): Promise<void> | undefined =>
-      live.isReadable && !this.isLeaving ? services.watches.of(this.entry.key)?.catchingUp : undefined
+    const observed = (): Promise<unknown> | undefined =>
+      live.isReadable && !this.isLeaving
+        ? Promise.all(services.observers.of(this.entry.key).map(({ catchingUp }) => catchingUp))
+        : undefined
     const reason = this.#reasonToStop()
     this.#live = live
     live.pause()
     if (isEnding(log))
-      await shown() // Watchers must see the final state.
+      await observed() // Observers must see the final state.
     else if (reason === 'restarting') await live.workflows?.finishSteps()
     if (reason === 'passivated') live.taskQueue.sleep()
     else await live.drain()
@@ -598,8 +598,8 @@ export class Activation {
           if (!signal.aborted)
             services.warn(this.entry, 'onDeactivate failed, and its changes are discarded', error)
         })
-    // Watches read the hook's change from this object, because a new one would run the hooks again.
-    if (log.changed > changed) await shown()
+    // Observers read the hook's change from this object, because a new one would run the hooks again.
+    if (log.changed > changed) await observed()
     signal.throwIfAborted()
     live.end()
     this.#live = undefined
@@ -637,7 +637,7 @@ export class Activation {
     if (log.now!.absence !== 'discarding') await services.taskQueue.eraseLetters(entry.key, signal)
     await log.writeTombstone(signal)
     this.jobs.report('')
-    services.watches.of(entry.key)?.check()
+    services.observers.tell(entry.key, 'hostingChanged')
     // A kept name that is freed has left before, and a provisional actor has never existed.
     if (endedAt === undefined && absence !== 'discarding')
       services.events.stopped?.({ actor: entry.key, epoch: entry.epoch, reason: 'stopped' })

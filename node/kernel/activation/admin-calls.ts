@@ -152,8 +152,8 @@ function replace(job: Job, { log, services }: Parts, replacement: Replacement, p
   const line = lineOfRestore(target, services)
   commit(job, target, changes, did, target.state === stored.state ? undefined : patches, line)
   void services.reports.fit(entry)
-  const watches = services.watches.of(entry.key)
-  if (watches?.check()) watches.changed() // The check ends the watches on a stand-in.
+  services.observers.tell(entry.key, 'hostingChanged') // The restore may have created the actor.
+  services.observers.tell(entry.key, 'invalidated')
 }
 
 /** [admin-call-is-a-record] */

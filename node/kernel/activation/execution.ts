@@ -414,7 +414,7 @@ export class Execution {
     log.create()
     taskQueue.created()
     gate.begin(log.sequence + 1)
-    services.watches.of(entry.key)?.check() // ends the watches on its stand-in
+    services.observers.tell(entry.key, 'hostingChanged')
   }
 
   #read(job: Job): Later {
@@ -762,7 +762,7 @@ export class Execution {
     if (writes) this.#writing--
     // It may have changed a field of the object, which makes no record.
     if (writes && this.#init.info.volatile.size > 0)
-      this.#init.services.watches.of(this.#init.entry.key)?.recorded()
+      this.#init.services.observers.tell(this.#init.entry.key, 'changed')
     this.#init.returned()
   }
 
@@ -795,7 +795,7 @@ export class Execution {
       job.isRecorded = true
     })
     // An alarm is how an actor follows the clock, which no read set has.
-    if (job.alarm !== undefined) this.#init.services.watches.of(this.#init.entry.key)?.changed()
+    if (job.alarm !== undefined) this.#init.services.observers.tell(this.#init.entry.key, 'invalidated')
     executor.notify(false)
     const record = log.sequence
     const opening = deferred ? gate.defer(relaxed) : gate.written(record)
@@ -817,15 +817,15 @@ export class Execution {
 
   #record(changes: readonly TaskQueueChange[], patches: Uint8Array | undefined, commit: () => void): void {
     const { taskQueue, executor, log, entry, services } = this.#init
-    const watches = services.watches.of(entry.key)
-    if (patches !== undefined) watches?.patching(log.copy.state, patches)
+    const observers = services.observers.of(entry.key)
+    if (patches !== undefined) for (const observer of observers) observer.patching?.(log.copy.state, patches)
     if (services.mesh.quota.isShort)
       this.#freedBytes = Math.max(0, this.#freedBytes - growthBy(log.state, patches, services.makeRef))
     taskQueue.record(changes, commit)
     if (patches !== undefined) keepEntries(log, patches)
     if (patches !== undefined) executor.changed(versionOf(log), patches)
     else if (!changesWorkflows(changes) && !changesAlarms(changes)) return
-    watches?.recorded()
+    for (const observer of observers) observer.changed?.()
     this.#init.stateChanged()
   }
 

@@ -150,14 +150,16 @@ export class Outcomes {
     const { branch } = this.#owner
     const log = this.#owner.log.now!
     const { patches, tasks, method } = log.taskQueue.prepared!
-    if (isCommitted) this.#services.commits.add(this.#owner.log.entry.key, stamp, branch && log)
+    const [{ observers }, { key }] = [this.#services, this.#owner.log.entry]
+    if (isCommitted)
+      for (const observer of observers.ofCommits) observer.committing(key, stamp, branch && log)
     if (branch !== undefined) branch[isCommitted ? 'commit' : 'abort']()
     else if (!isCommitted) log.commit(undefined, undefined, [['resolved']], false, '#transaction abort')
     else {
       if (log.absence === 'provisional') log.create()
       log.commit(patches, undefined, [['resolved'], ...tasks], false, `#transaction ${method}`)
-      const watches = this.#services.watches.of(this.#owner.log.entry.key)
-      if (watches?.check()) watches.changed() // The check ends the watches on a stand-in.
+      observers.tell(key, 'hostingChanged') // The transaction may have created the actor.
+      observers.tell(key, 'invalidated')
     }
     this.preparedChanged()
   }

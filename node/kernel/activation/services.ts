@@ -25,6 +25,7 @@ import type { ActorEntry } from '../type/actor-entry.ts'
 import type { Backlog } from './backlog.ts'
 import type { Drain } from './drain.ts'
 import type { Elsewhere } from './elsewhere.ts'
+import type { Observers } from './observers.ts'
 import type { PoisonChecks } from './poison-checks.ts'
 import type { ShardReports } from './shard-reports.ts'
 import type { ActorTurns } from './turns.ts'
@@ -106,6 +107,7 @@ export interface HostServices {
   readonly reports: ShardReports
   readonly poisonChecks: PoisonChecks
   readonly elsewhere: Elsewhere
+  readonly observers: Observers
   readonly watches: HostedWatches
   readonly commits: RecentCommits
   /** For one run of a method or hook of that actor. */

@@ -153,13 +153,18 @@ export class Transactions {
     const { writers } = voting
     execution.recordEarlierTries(job)
     const stamp = services.mesh.stamps.read()
-    if (own.writes > 0) services.commits.add(entry.key, stamp, log)
+    const { ofCommits } = services.observers
+    if (own.writes > 0) for (const observer of ofCommits) observer.committing(entry.key, stamp, log)
     const decision: TaskQueueChange[] =
       writers.length === 0 ? [] : [['decided', log.sequence + 1, branch.name, writers, stamp]]
     if (log.taskQueue.prepared) decision.push(['resolved'])
     // [decision-is-one-record]
     execution.conclude(job, { result, patches, left: true }, [...decision, ...tasks], method)
-    if (movesRows) await services.commits.deciding(log.whenDurable(log.sequence)) // [lock-orders-queries]
+    if (movesRows) {
+      const durable = log.whenDurable(log.sequence)
+      for (const observer of ofCommits) observer.deciding(durable)
+      await durable // [lock-orders-queries]
+    }
     branch.end(true)
     return undefined
   }

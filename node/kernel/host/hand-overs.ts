@@ -158,7 +158,7 @@ export class HandOvers {
   }
 
   async #drainAndHandOver(shard: ShardEntry): Promise<void> {
-    const { residents, watches, mesh, clock } = this.#init
+    const { residents, observers, mesh, clock } = this.#init
     const older = this.#downgradeOf(shard)
     const departure: Departure = {
       reason: mesh.registry!.peers.get(mesh.self)?.leaving ? 'leaving' : 'moving',
@@ -168,7 +168,7 @@ export class HandOvers {
     const isLate = await (isHashed(shard.key) ? this.#drain(shard) : this.#awaitOnlyActor(shard, departure))
     if (!this.#isPending(shard)) return
     residents.shut(shard)
-    watches.check()
+    observers.hostingChanged()
     const awake = residents.awakeIn(shard)
     const left = Promise.all(awake.map((each) => each.leave(departure)))
     if (isLate) for (const each of awake) if (each.live?.isBusy) each.hurry()

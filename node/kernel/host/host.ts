@@ -617,7 +617,7 @@ export class Host {
     const answer: Answer = { kind: 'retry', why: 'its host lost its journals' }
     this.#residents.stop(answer, error)
     this.#standIns.stop(answer)
-    this.#init.watches.check()
+    this.#init.observers.hostingChanged()
     this.#early.reroute((_frame, reply) => reply(answer))
   }
 

@@ -15,6 +15,7 @@ import { Backlog } from '../activation/backlog.ts'
 import { isOver } from '../activation/callers.ts'
 import type { Culprits } from '../activation/culprits.ts'
 import { Elsewhere } from '../activation/elsewhere.ts'
+import { Observers } from '../activation/observers.ts'
 import { PoisonChecks } from '../activation/poison-checks.ts'
 import { ShardReports } from '../activation/shard-reports.ts'
 import { ActorTurns } from '../activation/turns.ts'
@@ -109,7 +110,10 @@ export function makeHosting(init: HostingInit): Hosting {
     mostBytes: init.limits.watchBytes / 2,
     arrivedAt: (key) => host.arrivedAt(key),
   })
+  const observers = new Observers()
+  observers.ofCommits.push(commits)
   const watches: HostedWatches = new HostedWatches({
+    observers,
     ...init.limits,
     clock,
     makeRef: init.makeRef,
@@ -125,6 +129,7 @@ export function makeHosting(init: HostingInit): Hosting {
   const host: Host = new Host(
     {
       ...init,
+      observers,
       watches,
       commits,
       boot,

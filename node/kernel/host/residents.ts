@@ -353,7 +353,7 @@ export class Residents {
 
   #fallenAsleep(tenure: Tenure, { entry, log, hasServed }: Activation): void {
     const { awake, epoch } = tenure
-    const { watches, events, reports } = this.#init
+    const { observers, events, reports } = this.#init
     const { key } = entry
     const wakeAt = log.now?.wakeAt
     awake.delete(key)
@@ -362,7 +362,7 @@ export class Residents {
     this.#setWakeUp(key, wakeAt)
     if (Number.isFinite(log.endedAt)) this.#delegate.deleted()
     if (log.living === undefined) return void reports.status(entry, log.now) // A first start may have failed.
-    watches.of(key)?.passivated()
+    observers.tell(key, 'passivated')
     const { written, sequence } = log.living
     if (log.hasWritten && written?.sequence === sequence)
       this.#init.reader.records.keepState(key, written, log.living)

@@ -43,7 +43,7 @@ export interface TaskQueueDelegate {
   readonly services: {
     readonly taskQueue: TaskQueueServices
     readonly isGone: (caller: CallerId) => boolean
-    readonly watches: { of(actor: ActorEntry['key']): { changed(): void } | undefined }
+    readonly observers: { tell(actor: ActorKey, event: 'invalidated'): void }
   }
 }
 
@@ -404,7 +404,7 @@ export class TaskQueueRunner {
     const { log, entry } = this.#init
     if (this.#stopped) return Promise.reject(new Error(`${entry.key} has left this peer`))
     const durable = this.record(changes, () => log.commitTaskQueue(changes))
-    if (changesAlarms(changes)) this.#init.services.watches.of(entry.key)?.changed()
+    if (changesAlarms(changes)) this.#init.services.observers.tell(entry.key, 'invalidated')
     return durable
   }
 

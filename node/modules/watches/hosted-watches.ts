@@ -4,6 +4,7 @@
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import type { BootEntry } from '../../../mesh/registry/types.ts'
 import { OverloadedError } from '../../api/errors.ts'
+import type { Observers } from '../../kernel/activation/observers.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import type { ActorEntry } from '../../kernel/type/actor-entry.ts'
 import type { Clock } from '../../ports/ports.ts'
@@ -32,6 +33,7 @@ export interface Back {
 
 export interface HostedWatchesInit extends FeedLimits, LiveQueryParts {
   readonly clock: Clock
+  readonly observers: Observers
   /** The most distinct watches of one actor, and also the most presences. */
   readonly watchLimit: number
   readonly watchBytes: number
@@ -68,18 +70,6 @@ export class HostedWatches {
   /** See {@link LiveQuery.isBehind}. */
   get isBehind(): boolean {
     return this.#actors.values().some(({ isBehind }) => isBehind)
-  }
-
-  /** Undefined if nobody watches the actor. */
-  of(
-    actor: ActorKey,
-  ):
-    | Pick<
-        WatchedActor,
-        'changed' | 'patching' | 'recorded' | 'check' | 'catchingUp' | 'passivated' | 'hasQueries'
-      >
-    | undefined {
-    return this.#actors.get(actor)
   }
 
   presentAt(actor: ActorKey): ReadonlyMap<string, unknown> {
@@ -120,6 +110,7 @@ export class HostedWatches {
         throw crowded(entry.key, actor.attendance.size)
       const stream = actor.add(frame, { send, watcher })
       this.#actors.set(entry.key, actor)
+      this.#init.observers.add(entry.key, actor)
       this.#streams.set(token, stream)
       if (this.#init.statusOf(watcher) !== undefined) this.#known.add(stream)
       this.#beats.ask()
@@ -162,8 +153,10 @@ export class HostedWatches {
 
   #ended({ token, actor }: Stream): void {
     this.#streams.delete(token)
-    if (actor.size === 0) this.#actors.delete(actor.entry.key)
     if (this.#streams.size === 0) this.#beats.stop()
+    if (actor.size > 0) return
+    this.#actors.delete(actor.entry.key)
+    this.#init.observers.remove(actor.entry.key, actor)
   }
 
   #beat(): void {

@@ -14,6 +14,7 @@ import type { Stored } from '../../../checkpoint/records/replay.ts'
 import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { HybridClock } from '../../driver/hybrid-clock.ts'
+import type { CommitObserver } from '../../kernel/activation/observers.ts'
 import type { Version } from '../../kernel/execute/executor.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
@@ -59,7 +60,7 @@ export interface RecentCommitsInit {
   readonly arrivedAt: (actor: ActorKey) => number
 }
 
-export class RecentCommits {
+export class RecentCommits implements CommitObserver {
   readonly #init: RecentCommitsInit
   readonly #actors = new Map<ActorKey, Recent>()
   /** By type: the highest `committed` of the actors that have left {@link #actors}. */
@@ -79,8 +80,8 @@ export class RecentCommits {
     this.#sweep = new Debounce(init.clock, SWEEP_MS, () => this.#expire())
   }
 
-  /** Call it just before the transaction changes the actor. `log`: only if an object has brought it to the shape of its class. */
-  add(actor: ActorKey, stamp: number, log?: ActorLog): void {
+  /** Without `log`, the state may lack the shape of its class, and so cannot be a before-image. */
+  committing(actor: ActorKey, stamp: number, log: ActorLog | undefined): void {
     const { clock, stamps } = this.#init
     const before = this.#committed(actor)
     const recent = this.#actors.get(actor) ?? {
@@ -101,10 +102,11 @@ export class RecentCommits {
     this.#sweep.ask()
   }
 
-  /** Resolves like `durable`. An index learns of a decision only from its record, so a cut waits for that [cut-is-final]. */
-  deciding(durable: Promise<void>): Promise<void> {
+  /** An index learns of a decision only from its record, so a cut waits for that [cut-is-final]. */
+  deciding(durable: Promise<void>): void {
+    const forget = () => this.#decisions.delete(durable)
     this.#decisions.add(durable)
-    return durable.finally(() => this.#decisions.delete(durable))
+    durable.then(forget, forget)
   }
 
   /** The actor at that cut if possible, and otherwise as it is [missing-image-shows]. */

@@ -21,6 +21,7 @@ import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import type { BootId } from '../../../mesh/ids.ts'
 import { OverloadedError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
+import type { ActorObserver } from '../../kernel/activation/observers.ts'
 import { Footprint } from '../../kernel/draft/footprint.ts'
 import { tooLarge } from '../../kernel/execute/method-errors.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
@@ -119,7 +120,7 @@ const takesTooMuch = (title: string, bytes: number): Error =>
     `the watches at the host of ${title} have filled their share of its memory, and this one was among the largest, with ${bytes} bytes in its value and inputs. Watch less at a time, let watchers share equal arguments, or raise memoryBytes`,
   )
 
-export class WatchedActor {
+export class WatchedActor implements ActorObserver {
   readonly entry: ActorEntry
   readonly attendance: Attendance
   readonly #init: WatchedActorInit
@@ -168,8 +169,10 @@ export class WatchedActor {
     return (this.#behind ?? this.#passing)?.promise
   }
 
-  get hasQueries(): boolean {
-    return this.#queries.values().some(({ isDetached }) => isDetached)
+  /** A live query keeps its actor awake. Otherwise each change of an input would start the actor, and a start runs all watches. */
+  mayRest(isUrgent: boolean): boolean {
+    if (this.catchingUp !== undefined) return false
+    return isUrgent || !this.#queries.values().some(({ isDetached }) => isDetached)
   }
 
   get isBehind(): boolean {
@@ -236,19 +239,17 @@ export class WatchedActor {
     this.#init.ended(stream)
   }
 
-  /** Any watched method may give another result now. */
-  changed(): void {
+  invalidated(): void {
     this.#changing().addEverything()
   }
 
-  /** Call it before the encoded patch is applied to the state. */
   patching(state: object, bytes: Uint8Array): void {
     const patch = decodePatch(bytes, this.#init.makeRef)
     if (patch !== undefined) this.#changing().addPatch(state, patch)
   }
 
-  /** The state, the alarms, the workflows or a field have changed, which concerns all methods without a read set. */
-  recorded(): void {
+  /** Concerns the methods without a read set. */
+  changed(): void {
     this.#changing()
   }
 
@@ -281,6 +282,10 @@ export class WatchedActor {
   passivated(): void {
     for (const feed of this.#streams.keys()) feed.forget()
     for (const { base } of this.#all()) base?.forget()
+  }
+
+  hostingChanged(): void {
+    this.check()
   }
 
   /** Ends all streams if the actor is not served here any more. Returns whether it is. */
@@ -453,7 +458,7 @@ export class WatchedActor {
 
   /** Hands the waiters of a failed pass to the next one. */
   #tryAgain(failed: PromiseWithResolvers<void>): void {
-    this.changed()
+    this.invalidated()
     failed.resolve(this.#behind!.promise)
   }
 
