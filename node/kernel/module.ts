@@ -4,8 +4,8 @@
 // The key-value store is the smallest example. It brings the class of its shards (`actors`), calls them through the kernel's
 // client, and gives every actor its `this.context.kv` (`provides`). The kernel never names it.
 //
-// A module imports what it needs of the kernel, and the kernel reaches a module only through the hooks in this file and in
-// host/host-module.ts. They are internal, and no API for plug-ins.
+// A module imports what it needs of the kernel, and the kernel reaches a module only through the hooks in this file, in
+// host/host-module.ts and in activation/actor-module.ts. They are internal, and no API for plug-ins.
 
 import type { Capabilities } from '../../mesh/capabilities.ts'
 import type { ActorKey } from '../../mesh/ids.ts'

@@ -200,12 +200,12 @@ export class PeerNode extends BaseNode implements MeshNode {
     const calls = [...this.runtime.activity()].some(
       ([key, { waiting, running }]) => !isReserved(typeOfActor(key)) && waiting + running.length > 0,
     )
-    const { delivering, host, queries, jobs, consumers } = this.runtime
+    const { delivering, workflows, queries, jobs, consumers } = this.runtime
     return (
       calls ||
       jobs.isAsking ||
       delivering > 0 ||
-      host.hasBusyWorkflows ||
+      workflows.isBusy ||
       queries.isUpgrading ||
       queries.isBehind ||
       this.runtime.watches.isBehind ||

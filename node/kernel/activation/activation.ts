@@ -20,6 +20,7 @@ import { answerWithoutObject } from './absent.ts'
 import { ActivationLog, type ActivationLogInit } from './activation-log.ts'
 import { Activator } from './activator.ts'
 import type { RunDetails } from './activity.ts'
+import type { ActorModule } from './actor-module.ts'
 import { carryOut } from './admin-calls.ts'
 import { rememberedAnswer } from './answered-calls.ts'
 import type { Branch } from './branch.ts'
@@ -54,6 +55,7 @@ const UNATTENDED: ReadonlySet<Phase> = new Set(['administering', 'ending', 'paus
 export interface ActivationInit extends Pick<ActivationLogInit, 'find'> {
   readonly info: TypeInfo
   readonly services: HostServices
+  readonly modules: readonly ActorModule[]
   readonly use: ActivationUse
   /** Answers a read of an actor that does not exist. */
   readonly standIn: (frame: CallFrame, reply: Reply) => void
@@ -106,7 +108,7 @@ export class Activation {
   #converting: AbortController | undefined
 
   constructor(entry: ActorEntry, init: ActivationInit) {
-    const { info, services, find } = init
+    const { info, services, find, modules } = init
     const jobs = new Jobs(services, this)
     this.jobs = jobs
     this.info = info
@@ -114,7 +116,15 @@ export class Activation {
     this.log = new ActivationLog(entry, { services, find, jobs, owner: this, staysAwake: info.staysAwake })
     const converter = new Converter(info, services, this.log, () => this.#outcomes.resolved())
     this.#converter = converter
-    this.#activator = new Activator({ info, services, log: this.log, jobs, converter, delegate: this })
+    this.#activator = new Activator({
+      info,
+      services,
+      modules,
+      log: this.log,
+      jobs,
+      converter,
+      delegate: this,
+    })
   }
 
   get entry(): ActorEntry {
@@ -294,7 +304,7 @@ export class Activation {
     return isIdle && services.observers.of(this.entry.key).every((each) => each.mayRest?.(isUrgent) ?? true)
   }
 
-  /** Called when a call comes or ends, a workflow records something, or the phase changes. */
+  /** Called when a call comes or ends, a companion records something, or the phase changes. */
   used(): void {
     if (OUTGOING.has(this.#life.phase)) this.#init.use.leaves(this)
     else this.#init.use.used(this)
@@ -587,7 +597,7 @@ export class Activation {
     live.pause()
     if (isEnding(log))
       await observed() // Observers must see the final state.
-    else if (reason === 'restarting') await live.workflows?.finishSteps()
+    else if (reason === 'restarting') await live.finishCompanions()
     if (reason === 'passivated') live.taskQueue.sleep()
     else await live.drain()
     const { changed } = log
@@ -604,10 +614,9 @@ export class Activation {
     live.end()
     this.#live = undefined
     this.#hasPausedWork = live.taskQueue.hasPausedWork
-    // An `until` has to see that change, too. But hooks alone must not wake their actor again and again.
+    // Stored work may wait for that change, too. But hooks alone must not wake their actor again and again.
     const hasChanged = log.changed > changed && changed > this.#servedFrom!
-    if (hasChanged && log.taskQueue.workflows.openNames().some(({ kind }) => kind === 'until'))
-      this.#send('due')
+    if (hasChanged && live.companions.some(({ awaitsChange }) => awaitsChange)) this.#send('due')
   }
 
   #reasonToStop(): DeactivateReason {

@@ -24,6 +24,7 @@ import type { ActorEntry } from '../type/actor-entry.ts'
 import { creatingCallFor, needsConversion, UnfitWork } from '../type/stored-work.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { ActivationLog } from './activation-log.ts'
+import type { ActorModule } from './actor-module.ts'
 import type { Converter } from './converter.ts'
 import { afterFailure, clipped, forgiven, STEADY_MS } from './health.ts'
 import { convertFor, heldAnswer } from './held-work.ts'
@@ -49,6 +50,7 @@ const QUARANTINE_POLL_MS = 1000
 export interface ActivatorInit {
   readonly info: TypeInfo
   readonly services: HostServices
+  readonly modules: readonly ActorModule[]
   readonly log: ActivationLog
   readonly jobs: Jobs
   readonly converter: Converter
@@ -294,8 +296,8 @@ export class Activator {
   }
 
   #liveActor(entry: ActorEntry, executor: Executor, log: ActorLog, restored: boolean): LiveActor {
-    const { info, services, log: stored, jobs, delegate } = this.#init
-    const live: LiveActor = new LiveActor({
+    const { info, services, modules, log: stored, jobs, delegate } = this.#init
+    const init: LiveActorInit = {
       entry,
       info,
       executor,
@@ -307,7 +309,8 @@ export class Activator {
       delegate,
       renew: () => this.#renew(live),
       lost: (cause) => this.#lost(executor, { what: 'its object', cause }),
-    })
+    }
+    const live = new LiveActor(init, modules)
     return live
   }
 

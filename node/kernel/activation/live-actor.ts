@@ -29,13 +29,10 @@
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
 import type { AlarmEntry } from '../../../checkpoint/records/task-queue.ts'
-import type { WorkflowHead } from '../../../checkpoint/records/workflows.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { outside } from '../../api/running-call.ts'
-import { checkChange } from '../../modules/queries/index-checks.ts'
 import type { WatchWork } from '../../modules/watches/live-query.ts'
 import { runWatched, type WatchedParts } from '../../modules/watches/watched-run.ts'
-import { WorkflowRuns } from '../../modules/workflows/runs.ts'
 import { sleep, within } from '../../ports/timing.ts'
 import { notFound, recreated, wasStopped } from '../call/call-errors.ts'
 import type { Executor } from '../execute/executor.ts'
@@ -48,6 +45,7 @@ import { isStandIn } from '../type/actor-entry.ts'
 import { DELETE, RESTORE } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
 import { isStoppedFor, mayCreate, ownSenderOf } from './absent.ts'
+import type { ActorModule, Companion, CompanionType } from './actor-module.ts'
 import { AnsweredCalls, rememberedAnswer, storedError } from './answered-calls.ts'
 import { tooManyAnswers } from './backlog.ts'
 import type { Branch } from './branch.ts'
@@ -55,7 +53,6 @@ import { isFromTaskQueue, isSend } from './callers.ts'
 import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from './drain.ts'
 import { EnteredCalls } from './entered-calls.ts'
 import { Execution, type Later } from './execution.ts'
-import { convertFor } from './held-work.ts'
 import type { Hook, HookControl } from './hooks.ts'
 import { type Job, type Jobs, MOVING, TOO_LATE } from './jobs.ts'
 import { answerByKey, ifNoRoom } from './keyed-calls.ts'
@@ -63,7 +60,7 @@ import type { LiveActorInit } from './live-actor-init.ts'
 import { OutputGate, once } from './output-gate.ts'
 import { mayOvertake, Overtaking } from './overtaking.ts'
 import { answerToRerun, withFirstKey } from './reruns.ts'
-import { isSuspect, registerSuspect, workflowPoisonChecks } from './suspects.ts'
+import { isSuspect, registerSuspect } from './suspects.ts'
 import { endOf, isAdminCall } from './system-calls.ts'
 import { Transactions } from './transactions.ts'
 
@@ -72,12 +69,14 @@ const HANGING_MS = 10_000
 
 const INTERRUPTED: Answer = { kind: 'lost', why: 'the actor is moving' }
 
+const NO_COMPANIONS: readonly Companion[] = []
+
 /** An object goes through these in order, and may skip some. */
 const STAGES = [
   /** `onActivate` runs. */
   'starting',
   'serving',
-  /** Queued calls are left for the next object. Watches and workflows go on. */
+  /** Queued calls are left for the next object. Companions go on. */
   'paused',
   /** Only reads begin, until the last write returns [drain-before-leaving]. */
   'draining',
@@ -90,16 +89,17 @@ type Stage = (typeof STAGES)[number]
 export class LiveActor {
   readonly log: ActorLog
   readonly taskQueue: TaskQueueRunner
-  /** Undefined until the actor has a workflow. */
-  workflows: WorkflowRuns | undefined
+  companions = NO_COMPANIONS
   /** Its thread computes for a call that was given up, and would not get to `onDeactivate`. */
   isBlocked = false
   readonly #init: LiveActorInit
+  readonly #modules: readonly ActorModule[]
   readonly #jobs: Jobs
   readonly #gate: OutputGate
   readonly #answeredCalls: AnsweredCalls
   readonly #execution: Execution
   /** Made on demand. */
+  #companionsByType: Map<CompanionType, Companion> | undefined
   #knownEntered: EnteredCalls | undefined
   #knownTransactions: Transactions | undefined
   #knownOvertaking: Overtaking | undefined
@@ -108,24 +108,24 @@ export class LiveActor {
   #turn: 'taken' | 'free' = 'free'
   /** Called whenever a method has returned. */
   #returned: (() => void) | undefined
-  /** Work of workflows and watches that needs a turn. It alternates with the calls. Made on demand. */
+  /** Work of companions that needs a turn. It alternates with the calls. Made on demand. */
   #between: (() => Promise<void>)[] | undefined
   #lastTurn: 'call' | 'between' = 'call'
   /** The call that goes on from a checkpoint, until it has its turn. */
   #resumed: Job | undefined
   #watchedRuns = 0
 
-  constructor(init: LiveActorInit) {
+  constructor(init: LiveActorInit, modules: readonly ActorModule[]) {
     this.#init = init
+    this.#modules = modules
     this.log = init.log
     this.#jobs = init.jobs
     this.#gate = new OutputGate(init)
     this.#answeredCalls = new AnsweredCalls(init, this.#gate)
-    const resumed = init.log.taskQueue.workflows.heads
     this.taskQueue = new TaskQueueRunner(
       init,
       (frame, alarm) => this.#runAlarm(frame, alarm),
-      () => this.#makeWorkflows(resumed),
+      this,
       () => init.delegate.deleted(),
     )
     this.#execution = new Execution({
@@ -141,8 +141,11 @@ export class LiveActor {
       gate: this.#gate,
       isOver: () => this.#isOver,
       returned: () => this.#returned?.(),
-      stateChanged: () => this.workflows?.stateChanged(),
+      stateChanged: () => {
+        for (const companion of this.companions) companion.stateChanged?.()
+      },
     })
+    this.makeNeededCompanions(true)
   }
 
   get #entered(): EnteredCalls {
@@ -183,36 +186,43 @@ export class LiveActor {
     return this.#knownTransactions?.branch
   }
 
-  #makeWorkflows(resumed: readonly WorkflowHead[]): WorkflowRuns {
-    const { entry, info, services } = this.#init
-    const failed = (error: unknown): void => this.#workflowFailed(error)
-    this.workflows = new WorkflowRuns(
-      {
-        ...this.#init,
-        taskQueue: this.taskQueue,
-        services: services.taskQueue,
-        events: services.events,
-        warn: (text, error) => services.warn(entry, text, error),
-        waits: () => services.waits(entry.key),
-        pause: services.slicing.pause,
-        takeTurn: (work) => outside(() => queueMicrotask(() => this.#takeTurn(() => work().catch(failed)))),
-        commit: (...change) => {
-          const recorded = this.#execution.recordOwn(...change)
-          this.#jobs.owner.used?.()
-          return recorded
-        },
-        check: (change) => checkChange(this.#init, { ...change, by: 'workflow', isPatient: true }),
-        movesFor: (method) => services.elsewhere.moveFor(entry, info, method) !== undefined,
-        converting: (work, convert) => convertFor(services, entry, work, convert),
-        beginPoisonCheck: workflowPoisonChecks(this.#init),
+  /** The companion of that type. It is made if the actor has none yet. */
+  companion<Made extends Companion>(type: CompanionType<Made>, cameWithObject = false): Made {
+    const known = this.#companionsByType?.get(type)
+    if (known !== undefined) return known as Made
+    const failed = (error: unknown): void => this.#companionFailed(error)
+    const made = type.make({
+      ...this.#init,
+      taskQueue: this.taskQueue,
+      cameWithObject,
+      takeTurn: (work) => outside(() => queueMicrotask(() => this.#takeTurn(() => work().catch(failed)))),
+      commit: (...change) => {
+        this.#execution.recordOwn(...change)
+        this.#jobs.owner.used?.()
       },
-      resumed,
-    )
-    return this.workflows
+    })
+    this.#companionsByType = (this.#companionsByType ?? new Map()).set(type, made)
+    this.companions = [...this.companions, made]
+    return made
   }
 
-  #workflowFailed(error: unknown): void {
-    if (this.#isActive) this.#init.lost(`a workflow could not go on: ${textOf(error)}`)
+  makeNeededCompanions(cameWithObject = false): void {
+    for (const { companion: type } of this.#modules)
+      if (type?.isNeeded?.(this.#init)) this.companion(type, cameWithObject)
+  }
+
+  #companionFailed(error: unknown): void {
+    if (this.#isActive) this.#init.lost(`work between its calls could not go on: ${textOf(error)}`)
+  }
+
+  /** Whether a companion has work that a move would interrupt. */
+  get hasRunningCompanion(): boolean {
+    return this.companions.some(({ running }) => running?.length)
+  }
+
+  /** See {@link Companion.finish}. */
+  finishCompanions(): Promise<unknown> {
+    return Promise.all(this.companions.map((companion) => companion.finish?.()))
   }
 
   /** Never goes back: a drain may end after its object was discarded. */
@@ -244,11 +254,11 @@ export class LiveActor {
     return this.#execution.runHook(hook, control)
   }
 
-  /** The running reads and steps. */
+  /** The running reads, and the running work of companions. */
   reads(): readonly object[] {
     const { readOnly } = this.#init.info
     const reads = this.#jobs.running().filter(({ frame }) => readOnly.has(frame.method))
-    return [...reads, ...(this.workflows?.attempts ?? [])]
+    return [...reads, ...this.companions.flatMap(({ running = [] }) => running)]
   }
 
   /** Whether watches can read its state. */
@@ -261,9 +271,9 @@ export class LiveActor {
     return this.#watchedRuns > 0
   }
 
-  /** A move now would interrupt a long call or a step. */
+  /** A move now would interrupt a long call, or the work of a companion. */
   get isBusy(): boolean {
-    if (this.workflows?.attempts.length) return true
+    if (this.hasRunningCompanion) return true
     const since = this.#init.services.clock.now() - LONG_CALL_MS
     return this.#jobs.running().some((job) => job.runsSince! < since)
   }
@@ -434,8 +444,7 @@ export class LiveActor {
     this.#advance('discarded')
     this.isBlocked = this.executor.isComputing === true && !this.#jobs.turn?.isParked
     if (this.#execution.running > 0) this.#execution.spoil()
-    this.workflows?.stop(isLost)
-    this.taskQueue.stop()
+    this.taskQueue.stop(isLost)
     this.#knownEntered?.finisher.stop()
     this.#gate.stop()
     this.#jobs.answerAll(answer, begun, isLost, ({ frame }) => isAdminCall(frame))
@@ -603,7 +612,7 @@ export class LiveActor {
     return drains.get(tenureKey(mesh.registry!.shards.keyOf(entry.key), entry.epoch))
   }
 
-  /** No call, transaction or workflow comes between a checkpoint and the rest of its method, and no drain holds that back. */
+  /** No call, transaction or companion comes between a checkpoint and the rest of its method, and no drain holds that back. */
   get #resumesNext(): boolean {
     return this.#resumed?.isQueued === true && !this.#knownTransactions?.holds(this.#resumed.frame)
   }
@@ -620,11 +629,13 @@ export class LiveActor {
   }
 
   #next(): Later {
-    const writing = this.workflows?.updates.write()
-    if (writing === undefined) return this.#nextTurn()
-    return writing.then(
+    let ready: Later
+    for (const companion of this.companions)
+      ready = ready?.then(() => companion.beforeTurn?.()) ?? companion.beforeTurn?.()
+    if (ready === undefined) return this.#nextTurn()
+    return ready.then(
       () => this.#nextTurn(),
-      (error) => this.#workflowFailed(error),
+      (error) => this.#companionFailed(error),
     )
   }
 

@@ -6,8 +6,6 @@
 // - [suspicion-only-delays] The refusal of quarantined work is final only if that work is proven poison. Otherwise a send
 //   or an alarm comes again, as the same call.
 
-import type { WorkflowParts } from '../../modules/workflows/parts.ts'
-import { sleep } from '../../ports/timing.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
@@ -19,8 +17,6 @@ import { quarantinedError, workOf } from './poison-checks.ts'
 
 /** Enough to make the commits cheap, and few enough to find the culprit if their host is lost. */
 const MAX_TRIED_TOGETHER = 32
-/** How often a workflow that is quarantined asks whether its pause is over. */
-const QUARANTINE_POLL_MS = 1000
 
 type Actor = Pick<LiveActorInit, 'entry' | 'info' | 'services'>
 
@@ -82,22 +78,3 @@ export async function registerSuspect(
   const refused = { kind: 'error', error: toFrame(error), isRefusal: true } as const
   return services.poisonChecks.isProven(entry, work) ? refused : { ...refused, isPostponed: true } // [suspicion-only-delays]
 }
-
-/** A workflow has no caller to count its lost hosts. So it is a suspect after an interrupted step, or a crash of its shard. */
-export const workflowPoisonChecks =
-  ({ entry, services: { poisonChecks, clock, warn } }: Actor): WorkflowParts['beginPoisonCheck'] =>
-  async (query, wasInterrupted, isWanted) => {
-    const work = workOf(query)
-    const isSuspect =
-      wasInterrupted ||
-      poisonChecks.isSuspectStart(entry, false) ||
-      poisonChecks.lostWith(entry, () => work) > 0
-    if (!isSuspect) return undefined
-    for (let looks = 0; isWanted(); looks++) {
-      const end = await poisonChecks.begin(entry, work)
-      if (end !== undefined) return end
-      if (looks === 0) warn(entry, 'a workflow is quarantined', quarantinedError(entry, work))
-      await sleep(clock, QUARANTINE_POLL_MS)
-    }
-    return undefined
-  }

@@ -30,7 +30,7 @@ const isBusy = (work: Work | undefined): work is Work => work !== undefined && w
 
 /** A method that waits for other actors, as that of a controller does, takes no core. */
 const isAtWork = ({ jobs, live }: Activation): boolean =>
-  jobs.running().some(({ waits }) => !waits?.actors.length) || !!live?.workflows?.attempts.length
+  jobs.running().some(({ waits }) => !waits?.actors.length) || live?.hasRunningCompanion === true
 
 export class BusyThreads {
   readonly #init: HostParts
@@ -66,8 +66,7 @@ export class BusyThreads {
     return (
       this.#busyAmong(awake) >= (shard.busyThreads ?? 0) &&
       awake.every(
-        (each) =>
-          !each.live?.workflows?.attempts.length && each.jobs.running().every((job) => endsSoon(each, job)),
+        (each) => !each.live?.hasRunningCompanion && each.jobs.running().every((job) => endsSoon(each, job)),
       )
     )
   }

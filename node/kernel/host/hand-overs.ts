@@ -164,7 +164,7 @@ export class HandOvers {
       reason: mesh.registry!.peers.get(mesh.self)?.leaving ? 'leaving' : 'moving',
       isHandOver: true,
     }
-    await Promise.all(residents.awakeIn(shard).map(({ live }) => live?.workflows?.finishSteps()))
+    await Promise.all(residents.awakeIn(shard).map(({ live }) => live?.finishCompanions()))
     const isLate = await (isHashed(shard.key) ? this.#drain(shard) : this.#awaitOnlyActor(shard, departure))
     if (!this.#isPending(shard)) return
     residents.shut(shard)

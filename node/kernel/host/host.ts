@@ -26,6 +26,7 @@ import { mark, markOwn } from '../../scheduling/blocked-loop.ts'
 import { Activation } from '../activation/activation.ts'
 import type { Saved } from '../activation/activation-log.ts'
 import { type Activity, type ActivityDetails, IDLE } from '../activation/activity.ts'
+import type { ActorModule, Companion } from '../activation/actor-module.ts'
 import { standingOf } from '../activation/callers.ts'
 import type { Conversion } from '../activation/converter.ts'
 import type { Jobs } from '../activation/jobs.ts'
@@ -82,7 +83,7 @@ const CLOSE_HOOKS_MS = 3000
 const CLOSE_CALLS_MS = 1500
 
 /** What a host needs of a `Module`. */
-export interface HostedModule {
+export interface HostedModule extends ActorModule {
   /** Makes the module's part of a host. A peer that was fenced gets a new host, and so calls this again. */
   host?(parts: HostParts, host: Host): HostModule
 }
@@ -112,6 +113,7 @@ export class Host {
 
   constructor(services: HostInit, modules: readonly HostedModule[]) {
     const residents = new Residents(services, {
+      modules,
       use: {
         used: (activation) => {
           this.#passivator.used(activation)
@@ -200,8 +202,9 @@ export class Host {
     )
   }
 
-  get hasBusyWorkflows(): boolean {
-    return [...this.#activations.values()].some(({ live }) => live?.workflows?.isBusy)
+  /** The companions of all live actors here. */
+  get companions(): readonly Companion[] {
+    return [...this.#activations.values()].flatMap(({ live }) => live?.companions ?? [])
   }
 
   /** Begins no more alarms and sends of the actors in memory. They are stored, and wait for the next start. */

@@ -8,6 +8,7 @@ import { ACTOR_BYTES } from '../../limits/runtime-limits.ts'
 import { keptBytesOf } from '../../modules/queries/kept-entries.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { Activation, ActivationUse } from '../activation/activation.ts'
+import type { Companion } from '../activation/actor-module.ts'
 import { rememberedBytes } from '../activation/answered-calls.ts'
 import { Lru } from '../storage/read/lru.ts'
 import type { HostParts } from './residents.ts'
@@ -24,9 +25,8 @@ const DECODED = 3
 const THREAD_BYTES = 6 * 1024 * 1024
 /** Without their arguments and results (bench/waiting.ts): a stored alarm, send, workflow or step… */
 const TASK_BYTES = 700
-/** …the delivery of the sends to one target, and the run of a workflow. */
+/** …and the delivery of the sends to one target. */
 const LINE_BYTES = 7000
-const RUN_BYTES = 10_000
 /** [one-giant-stays] */
 const GIANT_SHARE = 0.75
 /** The idle timeout of a small actor in a crowd. It grows with the weight, as the cost of waking does. */
@@ -36,13 +36,15 @@ const FULL_HEAP = 0.6
 /** …each look keeps only this share of the weight, and the actors that were used since the look before. */
 const KEPT_OF_FULL_HEAP = 0.75
 
+const addBytes = (sum: number, { bytes = 0 }: Companion): number => sum + bytes
+
 /** About the memory that an awake actor takes, in bytes. */
 function weightOf({ info, live, log: { now: log } }: Activation): number {
   const fixed = info.isolation === undefined ? ACTOR_BYTES : THREAD_BYTES
   if (log === undefined) return fixed
   const { bytes, keys, taskQueue } = log
   const stored = (keys?.bytes ?? 0) + taskQueue.bytes + taskQueue.size * TASK_BYTES
-  const running = (live?.taskQueue.lines ?? 0) * LINE_BYTES + (live?.workflows?.size ?? 0) * RUN_BYTES
+  const running = live ? live.companions.reduce(addBytes, live.taskQueue.lines * LINE_BYTES) : 0
   const cached = rememberedBytes(log) + keptBytesOf(log)
   return fixed + stored + running + cached + bytes * DECODED * (info.ownState ? 2 : 1)
 }
@@ -136,7 +138,7 @@ export class Passivator implements ActivationUse {
     const idleMs = CROWD_IDLE_MS * Math.floor(weightOf(activation) / ACTOR_BYTES)
     const isIdle = activation.info.idleMs === undefined && now - activation.jobs.usedAt >= idleMs
     if (isShort || isIdle) activation.passivate(true)
-    if (isShort) activation.live?.workflows?.shed()
+    if (isShort) for (const companion of activation.live?.companions ?? []) companion.shed?.()
     // One that stays goes to the end, so that it hides no others.
     if (this.#lru.oldest === oldest) this.used(activation)
     return true

@@ -40,7 +40,7 @@ export interface HostParts extends HostInit {
 
 export type Resident = StoredName<Activation>
 
-export interface ResidentsDelegate extends Pick<ActivationInit, 'standIn' | 'use'> {
+export interface ResidentsDelegate extends Pick<ActivationInit, 'standIn' | 'use' | 'modules'> {
   deleted(): void
 }
 
@@ -228,6 +228,7 @@ export class Residents {
       info: this.#init.types.find(typeOfActor(key))!,
       services: this.#init,
       find: async () => hints.pop() ?? this.with(key, (found) => found.newest ?? tenure.passive.get(key)),
+      modules: this.#delegate.modules,
       use: this.#delegate.use,
       standIn: this.#delegate.standIn,
       asleep: (its) => this.#fallenAsleep(tenure, its),

@@ -18,6 +18,7 @@ import { Debounce } from '../../ports/timing.ts'
 import { LAST_READS_MS } from '../activation/drain.ts'
 import { Jobs } from '../activation/jobs.ts'
 import { LiveActor } from '../activation/live-actor.ts'
+import type { LiveActorInit } from '../activation/live-actor-init.ts'
 import { quarantinedError, START } from '../activation/poison-checks.ts'
 import { standInsLost } from '../call/call-errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
@@ -263,7 +264,7 @@ class StandIn {
     await executor.begin(versionOf(log), true)
     if (this.isOver) return executor.end()
     const failed = (cause: string): void => this.end(lost(cause))
-    this.#live = new LiveActor({
+    const init: LiveActorInit = {
       entry,
       info,
       executor,
@@ -284,7 +285,8 @@ class StandIn {
           throw error
         }),
       lost: failed,
-    })
+    }
+    this.#live = new LiveActor(init, [])
     this.#live.serve()
   }
 }

@@ -108,7 +108,7 @@ test('[waiting-workflow-stays-dormant]: a busy actor keeps no waiting runs, and 
   await inTurn(21, (n) => ticket(n % 7).cancel(999))
   expect(seen.starts).toBeGreaterThan(7)
   expect(seen.replays).toBe(140)
-  expect(runtime.host.awake('Ticket/0' as never)?.live?.workflows?.size).toBe(1)
+  expect(runtime.host.awake('Ticket/0' as never)?.live?.companions).toMatchObject([{ size: 1 }])
   door.resolve()
   await mesh.untilTrue(() => seen.posted.length === 140)
   expect(seen.replays).toBeLessThan(280)

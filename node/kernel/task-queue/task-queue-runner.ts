@@ -47,19 +47,30 @@ export interface TaskQueueDelegate {
   }
 }
 
-/** Runs the workflows in the task queue (../../modules/workflows/runs.ts). */
-export interface WorkflowRunner {
+/** What the task queue sees of a `Companion` (../activation/actor-module.ts). */
+export interface TaskCompanion {
+  /** True keeps the actor in memory. */
   readonly isBusy: boolean
-  /** [undeclared-work-waits] */
-  readonly hasHeld: boolean
-  /** The end of the first wait, in wall-clock milliseconds. Infinity if none has an end. */
-  readonly dueAt: number
-  /** Workflows were started, changed or removed. */
-  follow(): void
-  inherit(note: SleepNote): void
-  bequeath(): Pick<SleepNote, 'dueAt' | 'places'>
-  ring(): void
-  stop(): void
+  /** When the companion needs `ring`, in wall-clock milliseconds. Call `arm` when that time has changed. */
+  readonly dueAt?: number
+  /** The companion has stored work that only another release can run [undeclared-work-waits]. */
+  readonly hasHeld?: boolean
+  /** The object serves an actor that exists, or a paused mesh was resumed. Ask `mayBeginWork` before you begin any. */
+  start?(): void
+  /** A record has made these changes of the task queue. */
+  tasksChanged?(changes: readonly TaskQueueChange[]): void
+  /** Something may be due. */
+  ring?(): void
+  /** The actor falls asleep. Returns what the host has to remember for the next object, which gets that in `inherit`. */
+  bequeath?(): Pick<SleepNote, 'dueAt' | 'places'>
+  inherit?(note: SleepNote): void
+  /** The object leaves, ends or is discarded, and begins no more work. `isLost`: its thread is gone. */
+  stop?(isLost: boolean): void
+}
+
+interface Accompanied {
+  readonly companions: readonly TaskCompanion[]
+  makeNeededCompanions(): void
 }
 
 export const changesWorkflows = (changes: readonly TaskQueueChange[]): boolean =>
@@ -84,14 +95,13 @@ const isOfSend = ({ call, dropsResult }: Progress): boolean =>
 export class TaskQueueRunner {
   readonly #init: TaskQueueDelegate
   readonly #run: AlarmRun
-  readonly #makeWorkflows: () => WorkflowRunner
+  readonly #live: Accompanied
   readonly #deleteActor: () => void
   // Made on demand, because most actors have no task queue.
   #numbers: OpenNumbers | undefined
   #outbox: Outbox | undefined
   #alarms: Alarms | undefined
-  #workflows: WorkflowRunner | undefined
-  /** Defined if work waits for the resume of the mesh: all workflows, and these sends. */
+  /** Defined if work waits for the resume of the mesh: that of the companions, and these sends. */
   #paused: SendEntry[] | undefined
   /** The targets that had not answered when the actor fell asleep. */
   #stalled: readonly ActorKey[] | undefined
@@ -100,14 +110,9 @@ export class TaskQueueRunner {
   /** The highest task number from before this object started. */
   readonly #before: number
 
-  constructor(
-    init: TaskQueueDelegate,
-    run: AlarmRun,
-    makeWorkflows: () => WorkflowRunner,
-    deleteActor: () => void,
-  ) {
+  constructor(init: TaskQueueDelegate, run: AlarmRun, live: Accompanied, deleteActor: () => void) {
     this.#deleteActor = deleteActor
-    this.#makeWorkflows = makeWorkflows
+    this.#live = live
     this.#init = init
     this.#run = run
     this.#before = init.log.taskQueue.last
@@ -123,10 +128,7 @@ export class TaskQueueRunner {
     const { taskQueue } = this.#init.log
     const note = this.#stopped ? undefined : this.#services.sleepers.take(this.#init.entry.key)
     this.#stalled = note?.stalled
-    if (note && note.places.length + taskQueue.workflows.heads.length > 0) {
-      this.#workflows = this.#makeWorkflows()
-      this.#workflows.inherit(note)
-    }
+    if (note) for (const companion of this.#live.companions) companion.inherit?.(note)
     for (const entry of taskQueue.sends()) if (entry.n <= this.#before) this.#send(entry)
     this.#resume()
     if (note) this.ring()
@@ -149,13 +151,14 @@ export class TaskQueueRunner {
   #resume(): void {
     const { taskQueue } = this.#init.log
     if (taskQueue.alarmCount > 0) this.ring()
-    if (taskQueue.workflows.heads.length > 0) this.#followWorkflows()
+    for (const companion of this.#live.companions) companion.start?.()
   }
 
   /** All its work only waits, and can wake the actor. Waiting sends count only if `isUrgent`, because sleep delays them. */
   isQuiet(isUrgent: boolean): boolean {
+    if (this.#live.companions.some(({ isBusy }) => isBusy)) return false
     if (this.#isHeld) return true
-    if (this.#alarms?.isRinging || this.#workflows?.isBusy) return false
+    if (this.#alarms?.isRinging) return false
     const isSent = this.#init.log.taskQueue.sendCount === 0 && (this.#outbox?.isQuiet ?? true)
     return isSent || (isUrgent && this.#waitingSends !== undefined)
   }
@@ -177,13 +180,15 @@ export class TaskQueueRunner {
   /** Stops for a passivation, and leaves a note of what the actor waits for. */
   sleep(): void {
     const { log, entry } = this.#init
+    const { companions } = this.#live
     const isAtWork = this.#hasStarted && !this.#stopped && !this.hasPausedWork
-    const hasHeld = this.#alarms?.hasHeld === true || this.#workflows?.hasHeld === true
+    const hasHeld = this.#alarms?.hasHeld === true || companions.some((companion) => companion.hasHeld)
     if (isAtWork && (hasHeld || !log.taskQueue.hasOnlyAlarms) && this.isQuiet(true)) {
       const { dueAt: sendsAt = Infinity, sends = 0, stalled = [] } = this.#waitingSends ?? {}
-      const { dueAt: stepsAt = Infinity, places = [] } = this.#workflows?.bequeath() ?? {}
+      const notes = companions.flatMap((companion) => companion.bequeath?.() ?? [])
+      const places = notes.flatMap((note) => note.places)
       const alarmAt = hasHeld ? this.#alarms?.dueAt : log.taskQueue.first()?.at
-      const dueAt = Math.min(sendsAt, stepsAt, alarmAt ?? Infinity)
+      const dueAt = Math.min(sendsAt, alarmAt ?? Infinity, ...notes.map((note) => note.dueAt))
       this.#services.sleepers.add(entry.key, { dueAt, places, sends, stalled, hasHeld })
     }
     this.stop()
@@ -209,7 +214,7 @@ export class TaskQueueRunner {
     if (sends === undefined || this.#isPaused) return
     this.#paused = undefined
     for (const entry of sends) this.#send(entry)
-    if (this.#init.log.taskQueue.workflows.heads.length > 0) this.#followWorkflows()
+    for (const companion of this.#live.companions) companion.start?.()
   }
 
   /** The run of a job is a send, too. But it completes no change [pause-splits-no-work], and no other send waits for it. */
@@ -321,7 +326,8 @@ export class TaskQueueRunner {
     )
     if (isEnding(log)) this.#end()
     if (changesAlarms(changes)) this.ring()
-    if (changesWorkflows(changes)) this.#followWorkflows()
+    this.#live.makeNeededCompanions()
+    for (const companion of this.#live.companions) companion.tasksChanged?.(changes)
     return result
   }
 
@@ -335,7 +341,7 @@ export class TaskQueueRunner {
   ring(): void {
     if (this.#stopped || this.#isHeld) return
     this.#endPause()
-    this.#workflows?.ring()
+    for (const companion of this.#live.companions) companion.ring?.()
     this.#neededAlarms.ring()
   }
 
@@ -347,22 +353,23 @@ export class TaskQueueRunner {
   get #ringsAt(): number | undefined {
     if (this.hasPausedWork) return 0
     const alarmAt = this.#alarms ? this.#alarms.dueAt : this.#init.log.taskQueue.first()?.at
-    const at = Math.min(alarmAt ?? Infinity, this.#workflows?.dueAt ?? Infinity)
+    const at = Math.min(alarmAt ?? Infinity, ...this.#live.companions.map(({ dueAt = Infinity }) => dueAt))
     return at === Infinity ? undefined : at
   }
 
-  #followWorkflows(): void {
-    if (this.#stopped || !this.#hasStarted) return
-    if (this.#isPaused) return this.#waitForResume() // [paused-mesh-begins-nothing]
-    this.#workflows ??= this.#makeWorkflows()
-    this.#workflows.follow()
+  /** Whether a companion may begin stored work now. If it is too early, the companion gets `start` later. */
+  mayBeginWork(): boolean {
+    if (this.#stopped || !this.#hasStarted) return false
+    if (!this.#isPaused) return true
+    this.#waitForResume() // [paused-mesh-begins-nothing]
+    return false
   }
 
-  /** Sends and runs nothing more. The log may still get a last record. */
-  stop(): void {
+  /** Sends and runs nothing more. The log may still get a last record. `isLost`: the object's thread is gone. */
+  stop(isLost = false): void {
     if (this.#stopped) return
     this.#alarms?.stop()
-    this.#workflows?.stop()
+    for (const companion of this.#live.companions) companion.stop?.(isLost)
     this.#outbox?.stop()
     this.#stopped = true
   }

@@ -7,6 +7,7 @@ import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { StepEntry, WorkflowHead } from '../../../checkpoint/records/workflows.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import { StepTimeoutError } from '../../api/errors.ts'
+import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
 import { hashOf } from '../../kernel/call/keys.ts'
 import { GRACE_MS, NestedCalls } from '../../kernel/call/nested-calls.ts'
@@ -16,7 +17,7 @@ import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { type RunSpan, tracing } from '../../ports/tracing.ts'
 import type { FlowRequest } from './flow-requests.ts'
-import { invoke, NOTED, type WorkflowParts } from './parts.ts'
+import { invoke, NOTED } from './parts.ts'
 import type { Place } from './places.ts'
 
 /** The time of a step without a `timeoutMs`. Longer than a model takes for an answer. */
@@ -30,7 +31,7 @@ export type Ending =
   | { readonly error: ErrorFrame; readonly isMistake?: boolean }
 
 export class Attempt {
-  readonly #parts: WorkflowParts
+  readonly #parts: CompanionParts
   readonly #wake: () => void
   readonly #place: Place | undefined
   readonly #cancellation = new Cancellation()
@@ -52,7 +53,7 @@ export class Attempt {
   hasUpdates = false
   isAborted = false
 
-  constructor(parts: WorkflowParts, wake: () => void, updated: () => void, place: Place | undefined) {
+  constructor(parts: CompanionParts, wake: () => void, updated: () => void, place: Place | undefined) {
     this.#place = place
     this.#parts = parts
     this.#wake = wake
@@ -79,7 +80,7 @@ export class Attempt {
     if (this.#isOver) return
     this.#span = tracing.tracer?.run({ type: info.name, method, step: name }, trace)
     // A job has the same seeds in every mesh, and two meshes may use one outside service.
-    const stepKey = hash('sha256', `${services.firstMeshId()} ${key} ${name}`).slice(0, 32)
+    const stepKey = hash('sha256', `${services.taskQueue.firstMeshId()} ${key} ${name}`).slice(0, 32)
     const args = encode([stepKey, attempt, this.id])
     const id = { caller: actorCaller(entry.key, entry.incarnation), n, path: '' }
     const seed = (): Seed => seedOfName(key, step)
@@ -90,7 +91,7 @@ export class Attempt {
       restored,
       isLast: () => this.#mayCleanUp(isLast()),
     })
-    const waits = this.#parts.waits()
+    const waits = services.waits(entry.key)
     const limitMs = timeoutMs ?? STEP_MS
     let isLate = false
     const timeOut = (): void => {

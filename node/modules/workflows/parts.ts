@@ -1,19 +1,19 @@
-// What workflows need of their live actor.
+// How the code of a workflow runs on its live actor: in the executor, under a poison check, and past the indexes.
 
-import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { Work } from '../../../mesh/registry/types.ts'
 import type { Origin } from '../../api/running-call.ts'
+import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
+import { type EndPoisonCheck, quarantinedError } from '../../kernel/activation/poison-checks.ts'
 import { type CallScopeInit, ownScope } from '../../kernel/call/scope.ts'
-import type { Waits } from '../../kernel/call/waits.ts'
-import { type Executor, type Invocation, type Outcome, versionOf } from '../../kernel/execute/executor.ts'
+import { type Invocation, type Outcome, versionOf } from '../../kernel/execute/executor.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
-import type { TaskQueueServices } from '../../kernel/task-queue/services.ts'
-import type { TaskQueueRunner } from '../../kernel/task-queue/task-queue-runner.ts'
-import type { ActorEntry } from '../../kernel/type/actor-entry.ts'
-import type { TypeInfo } from '../../kernel/type/type-info.ts'
-import type { RuntimeEvents } from '../../ports/runtime-events.ts'
+import { sleep } from '../../ports/timing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
-import type { Query } from '../watches/watch-frames.ts'
+import { checkChange } from '../queries/index-checks.ts'
+
+/** How often a workflow that is quarantined asks whether its pause is over. */
+const QUARANTINE_POLL_MS = 1000
 
 /** What a function has changed in a turn. */
 export interface Change {
@@ -21,47 +21,9 @@ export interface Change {
   readonly taskQueue: readonly TaskQueueChange[]
 }
 
-export interface WorkflowParts {
-  readonly entry: ActorEntry
-  readonly info: TypeInfo
-  readonly log: ActorLog
-  readonly executor: Executor
-  readonly taskQueue: TaskQueueRunner
-  readonly services: TaskQueueServices
-  readonly events: RuntimeEvents
-  readonly warn: (text: string, error: unknown) => void
-  readonly waits: () => Waits
-  /** Resolves when the event loop has gone round. */
-  readonly pause: () => Promise<void>
-  /** Runs the work between two calls, never at once. If it rejects, the actor starts again from its log. */
-  readonly takeTurn: (work: () => Promise<void>) => void
-  /** Throws or rejects if the indexes refuse the change (../queries/index-checks.ts). Resolves with the end of its claim. */
-  readonly check: (
-    change: Change & {
-      readonly work: Omit<Origin, 'actor'>
-      readonly isWanted: () => boolean
-    },
-  ) => Promise<(log: ActorLog) => void> | undefined
-  /** Makes one record, in a turn. */
-  readonly commit: (patches: Uint8Array | undefined, changes: readonly TaskQueueChange[], did: string) => void
-  /** True if the class here lacks the method, and the actor moves to a peer that has it. */
-  readonly movesFor: (method: string) => boolean
-  /** Runs `convert` as a part of that work. If it throws, the status of the actor says why the work waits. */
-  readonly converting: <Converted>(work: Query, convert: () => Converted) => Converted
-  /**
-   * Registers work that may have crashed the last host, and resolves with the function that ends its poison check.
-   * Quarantined work waits here while it is wanted.
-   */
-  readonly beginPoisonCheck: (
-    work: Query,
-    wasInterrupted: boolean,
-    isWanted: () => boolean,
-  ) => Promise<((isLost: boolean) => void) | undefined>
-}
-
 /** Runs code of a workflow. Rejects if the executor is lost. */
 export async function invoke(
-  { entry, executor, log }: WorkflowParts,
+  { entry, executor, log }: CompanionParts,
   work: Omit<Invocation, 'base' | 'scope'>,
   scope: Partial<CallScopeInit>,
 ): Promise<Outcome> {
@@ -77,7 +39,7 @@ export async function invoke(
 
 /** A function whose change the indexes refuse counts as having thrown. Call `endClaim` after the record, or instead of it. */
 export async function checked(
-  { check, log }: WorkflowParts,
+  parts: CompanionParts,
   work: Omit<Origin, 'actor'>,
   outcome: Outcome,
   taskQueue: Change['taskQueue'],
@@ -85,11 +47,43 @@ export async function checked(
 ): Promise<readonly [outcome: Outcome, endClaim?: () => void]> {
   if ('error' in outcome || !isWanted()) return [outcome]
   try {
-    const end = await check({ work, patches: outcome.patches, taskQueue, isWanted })
-    return [outcome, () => end?.(log)]
+    const { patches } = outcome
+    const end = await checkChange(parts, {
+      by: 'workflow',
+      work,
+      patches,
+      taskQueue,
+      isWanted,
+      isPatient: true,
+    })
+    return [outcome, () => end?.(parts.log)]
   } catch (error) {
     return [{ error: toFrame(error) }]
   }
+}
+
+/**
+ * Registers a workflow that may have crashed the last host. A workflow has no caller to count its lost hosts, so it is a suspect
+ * after an interrupted step, or a crash of its shard. A quarantined workflow waits here while it is wanted.
+ */
+export async function beginPoisonCheck(
+  { entry, services: { poisonChecks, clock, warn } }: CompanionParts,
+  work: Work,
+  wasInterrupted: boolean,
+  isWanted: () => boolean,
+): Promise<EndPoisonCheck | undefined> {
+  const isSuspect =
+    wasInterrupted ||
+    poisonChecks.isSuspectStart(entry, false) ||
+    poisonChecks.lostWith(entry, () => work) > 0
+  if (!isSuspect) return undefined
+  for (let looks = 0; isWanted(); looks++) {
+    const end = await poisonChecks.begin(entry, work)
+    if (end !== undefined) return end
+    if (looks === 0) warn(entry, 'a workflow is quarantined', quarantinedError(entry, work))
+    await sleep(clock, QUARANTINE_POLL_MS)
+  }
+  return undefined
 }
 
 /** The answer to a request that needs no result. */

@@ -32,7 +32,7 @@
 // - [cancellation-keeps-results] A cancellation is the outcome of all cancellable names, open or later, once their
 //   attempts have ended. It never replaces a result.
 // - [crash-uses-no-attempt] An attempt that was lost with its host or its thread does not count against the step's limit.
-//   A step that causes such losses is quarantined (../../kernel/activation/suspects.ts).
+//   A step that causes such losses is quarantined (`beginPoisonCheck`).
 // - [bug-is-no-outcome] A mistake in the program is no outcome. The workflow fails, and its code gets no further.
 // - [compensation-waits] A name that follows an error may compensate concurrent steps, so it waits for them.
 // - [changed-code-must-fit] Code that does not fit the stored names begins no new one (fit.ts).
@@ -51,6 +51,9 @@ import type {
   WorkflowHead,
 } from '../../../checkpoint/records/workflows.ts'
 import { PublicError, WorkflowCancelledError } from '../../api/errors.ts'
+import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
+import { convertFor } from '../../kernel/activation/held-work.ts'
+import { workOf } from '../../kernel/activation/poison-checks.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
 import { postponedFor } from '../../kernel/call/outage.ts'
 import { Footprint, overlap } from '../../kernel/draft/footprint.ts'
@@ -66,7 +69,7 @@ import { Attempt, type Ending, seedOfName } from './attempt.ts'
 import { Branches, type FlowBranch, type Fork } from './branches.ts'
 import { Fit, UNDEFINED } from './fit.ts'
 import type { BranchId, FlowRequest, NameRequest } from './flow-requests.ts'
-import { type Change, checked, invoke, NOTED, type WorkflowParts } from './parts.ts'
+import { beginPoisonCheck, type Change, checked, invoke, NOTED } from './parts.ts'
 import type { Place } from './places.ts'
 import {
   cannotLose,
@@ -118,7 +121,7 @@ interface Open extends PromiseWithResolvers<Uint8Array> {
 export class WorkflowRun {
   /** Attempts whose outcome is not recorded yet. */
   readonly attempts = new Set<Attempt>()
-  readonly #parts: WorkflowParts
+  readonly #parts: CompanionParts
   readonly #steps: WorkflowEntry['steps']
   readonly #mayBeginSteps: () => boolean
   readonly #updated: () => void
@@ -161,7 +164,7 @@ export class WorkflowRun {
   #endClaim: (() => void) | undefined
 
   constructor(
-    parts: WorkflowParts,
+    parts: CompanionParts,
     { head, steps }: WorkflowEntry,
     mayBeginSteps: () => boolean,
     updated: () => void,
@@ -216,13 +219,15 @@ export class WorkflowRun {
 
   /** `isResumed`: an earlier object has run it. Rejects if the actor ends here. */
   async start(isResumed: boolean): Promise<void> {
-    const { info, services, movesFor, beginPoisonCheck } = this.#parts
+    const { entry, info, services } = this.#parts
     const { id, method } = this.#head
-    while (!this.#isOver && movesFor(method)) await sleep(services.clock, MOVE_PAUSE_MS)
+    // The class here may lack the method. Then the actor moves to a peer that has it.
+    while (!this.#isOver && services.elsewhere.moveFor(entry, info, method))
+      await sleep(services.clock, MOVE_PAUSE_MS)
     for (const { name, isRunning } of this.#steps.values()) if (isRunning) this.#suspects.add(name)
     // Also waits if it is new, so that the record that has started it is complete.
     this.#endPoisonCheck = await (isResumed
-      ? beginPoisonCheck({ method, args: encode(id) }, this.#suspects.size > 0, () => !this.#isOver)
+      ? beginPoisonCheck(this.#parts, workOf(this.#work), this.#suspects.size > 0, () => !this.#isOver)
       : undefined)
     if (needsConversion(info, this.#head.version) && info.allMethods.has(method)) await this.#convert()
     if (this.#isOver || this.isHeld) return this.#endPoisonCheck?.(false)
@@ -247,14 +252,14 @@ export class WorkflowRun {
 
   /** Stores the arguments and all results in the version of the class, before the code adds any [work-knows-its-version]. */
   #convert(): Promise<void> {
-    const { info, services, takeTurn, converting, commit } = this.#parts
+    const { entry, info, services, takeTurn, commit } = this.#parts
     const convert = () => workflowFor(info, this.#head, this.#steps.values(), services.makeRef)
     const store = async (): Promise<void> => {
       if (this.#isOver) return
       const { id, method } = this.#head
       let converted: ReturnType<typeof convert>
       try {
-        converted = converting({ method, args: encode(id) }, convert)
+        converted = convertFor(services, entry, this.#work, convert)
       } catch {
         this.#phase = 'held'
         return this.#freeInherited()
@@ -327,6 +332,11 @@ export class WorkflowRun {
 
   get hasOverdue(): boolean {
     return this.#overdue.some(({ isAtWork }) => isAtWork)
+  }
+
+  /** What is blamed if code of this workflow ends its host. */
+  get #work(): { readonly method: string; readonly args: Uint8Array } {
+    return { method: this.#head.method, args: encode(this.#head.id) }
   }
 
   get #now(): number {
@@ -563,7 +573,7 @@ export class WorkflowRun {
   /** Resolves when all that the code asks for next is here. A worker answers in order, so an empty run shows that. */
   async #letCodeRun(): Promise<void> {
     this.#mayCodeRun = true
-    await this.#parts.pause()
+    await this.#parts.services.slicing.pause()
     if (this.#parts.info.isolation !== undefined && !this.#isOver)
       await invoke(
         this.#parts,
@@ -655,7 +665,7 @@ export class WorkflowRun {
       return { error: toFrame(mayHaveLost(name)), isMistake: true } // [only-awaited-waits-take]
     const [outcome, endClaim] = await checked(
       this.#parts,
-      { method, args: encode(id) },
+      this.#work,
       ran,
       taskQueue.changes,
       () => !this.#isOver,
@@ -709,8 +719,7 @@ export class WorkflowRun {
           ? postponedFor(this.#now - at)
           : pauseAfter(request.retry, attempts - lostAttempts)
     this.#noteError(open, ending.error, this.#now + pauseMs)
-    if (attempt !== undefined)
-      this.#parts.warn(`the step "${request.name}" failed, and will be retried`, error)
+    if (attempt !== undefined) this.#warn(`the step "${request.name}" failed, and will be retried`, error)
   }
 
   #hasAttemptsLeft(open: Open): boolean {
@@ -758,7 +767,7 @@ export class WorkflowRun {
     // Others should not wait through the pause for a lock that only the next attempt can free.
     const isDue = (stored?.dueAt ?? 0) <= this.#now || open.lastAttempt?.isUnclean
     if (stored?.isRunning || !isDue || !this.#mayBeginSteps()) return false
-    if (this.#parts.services.isDiskFull()) {
+    if (this.#parts.services.taskQueue.isDiskFull()) {
       if (stored?.dueAt === undefined) this.#put(open, { dueAt: this.#now })
       return false // [promised-work-awaits-room]: its actor is woken when there is room
     }
@@ -773,7 +782,11 @@ export class WorkflowRun {
     if (open.request.kind !== 'step' || open.request.limit === undefined) return true
     if (this.#stored(open)?.dueAt === undefined) this.#put(open, { dueAt: this.#now })
     if (open.place !== undefined) return open.place.isGranted
-    const claimed = this.#parts.services.places.claim(open.request.limit, this.#head.key, open.request.name)
+    const claimed = this.#parts.services.taskQueue.places.claim(
+      open.request.limit,
+      this.#head.key,
+      open.request.name,
+    )
     if (typeof claimed === 'number')
       this.#put(open, { dueAt: this.#now + claimed }) // [bounded-slot-queues]
     else this.#attend(open, claimed)
@@ -829,13 +842,13 @@ export class WorkflowRun {
     const [left] = this.#hasThrown ? [] : this.#open
     if (left !== undefined) return this.#fail(toFrame(notAwaited(left.request.name)))
     const last = [...this.#skipped.values()].at(-1)?.request.name
-    if (last !== undefined) this.#parts.warn(`the workflow "${id}" has ended`, skipped(last))
+    if (last !== undefined) this.#warn(`the workflow "${id}" has ended`, skipped(last))
     this.#changedSteps.clear()
     this.#commit(endOf(this.#head))
   }
 
   #fail(frame: ErrorFrame): void {
-    const { entry, log, taskQueue, services, events, warn } = this.#parts
+    const { entry, log, taskQueue, services } = this.#parts
     const { id, key, method, args } = this.#head
     // A failed workflow may wait for weeks, and an open number makes other actors keep the results of all later calls.
     // But a step that unfit code has only interrupted must find its calls again.
@@ -845,7 +858,7 @@ export class WorkflowRun {
         this.#changedSteps.set(step.name, { ...step, n: 0, interruptedN: step.n })
     const error = this.#errorOf(frame)
     const { key: actor, incarnation } = entry
-    const letter = services.deadLetter(taskQueue.numberOf(undefined).n, {
+    const letter = services.taskQueue.deadLetter(taskQueue.numberOf(undefined).n, {
       origin: { from: actor, workflow: [id, key] },
       target: actor,
       incarnation,
@@ -861,8 +874,8 @@ export class WorkflowRun {
     ])
     log.whenDurable(log.sequence).then(
       () => {
-        warn(`the workflow "${id}" failed, and becomes a dead letter (see "mesh dead-letters")`, error)
-        events.workflowFailed?.({ actor, id, method, error })
+        this.#warn(`the workflow "${id}" failed, and becomes a dead letter (see "mesh dead-letters")`, error)
+        services.events.workflowFailed?.({ actor, id, method, error })
       },
       () => {}, // It fails again at the next owner.
     )
@@ -913,6 +926,10 @@ export class WorkflowRun {
         () => end(false),
         () => {},
       )
+  }
+
+  #warn(text: string, error: unknown): void {
+    this.#parts.services.warn(this.#parts.entry, text, error)
   }
 
   #errorOf(frame: ErrorFrame): Error {

@@ -1,23 +1,26 @@
-// Keeps one run for each open workflow in the task queue of a live actor.
+// The companion of a live actor with workflows. Keeps one run for each open workflow in the task queue.
 //
 // An actor with a hundred waiting workflows wakes for one of them, or for a call. Replaying the others would show nothing new.
 //
 // - [waiting-workflow-stays-dormant] A workflow that this boot has run up to its waits gets no new run until one of them ends,
 //   or it is changed. That does not hold for an `until`, whose function has to see each state.
 
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { WorkflowEntry } from '../../../checkpoint/records/workflows.ts'
 import { outside } from '../../api/running-call.ts'
+import type { Companion, CompanionParts } from '../../kernel/activation/actor-module.ts'
 import type { SleepNote } from '../../kernel/task-queue/sleepers.ts'
-import type { WorkflowRunner } from '../../kernel/task-queue/task-queue-runner.ts'
+import { changesWorkflows } from '../../kernel/task-queue/task-queue-runner.ts'
 import { pollUntil } from '../../ports/timing.ts'
 import type { Attempt } from './attempt.ts'
-import type { WorkflowParts } from './parts.ts'
 import type { Place } from './places.ts'
 import { WorkflowRun } from './run.ts'
 import { UpdateWriter } from './update-writer.ts'
 
 /** An actor that has to move waits this long for its steps. Moves that are only suggested do not begin during one. */
 const LAST_STEPS_MS = 5000
+/** About the memory of one run (bench/waiting.ts). */
+const RUN_BYTES = 10_000
 
 /** A workflow without a run. */
 interface Dormant extends WorkflowEntry {
@@ -43,9 +46,9 @@ function onlyWaits(workflow: WorkflowEntry, places: readonly Place[]): boolean {
   return waits.every(({ kind, dueAt }) => kind !== 'until' && dueAt !== undefined)
 }
 
-export class WorkflowRuns implements WorkflowRunner {
-  readonly updates: UpdateWriter
-  readonly #parts: WorkflowParts
+export class WorkflowRuns implements Companion {
+  readonly #updates: UpdateWriter
+  readonly #parts: CompanionParts
   readonly #runs = new Map<string, WorkflowRun>()
   readonly #dormant = new Map<string, Dormant>()
   /** The keys of the workflows from before this object. */
@@ -54,9 +57,10 @@ export class WorkflowRuns implements WorkflowRunner {
   #isHeld = false
   #isMoving = false
 
-  constructor(parts: WorkflowParts, resumed: readonly { readonly key: string }[]) {
+  constructor(parts: CompanionParts) {
     this.#parts = parts
-    this.updates = new UpdateWriter(parts, () => this.attempts)
+    this.#updates = new UpdateWriter(parts, () => this.running)
+    const resumed = parts.cameWithObject ? parts.log.taskQueue.workflows.heads : []
     this.#resumed = new Set(resumed.map(({ key }) => key))
   }
 
@@ -70,16 +74,23 @@ export class WorkflowRuns implements WorkflowRunner {
   get size(): number {
     return this.#runs.size
   }
+  get bytes(): number {
+    return this.size * RUN_BYTES
+  }
+  get awaitsChange(): boolean {
+    return this.#parts.log.taskQueue.workflows.openNames().some(({ kind }) => kind === 'until')
+  }
+  /** The end of the first wait. Infinity if none has an end. */
   get dueAt(): number {
     if (this.#isHeld || !this.#mayBeginSteps()) return Infinity
     return Math.min(...[...this.#runs.values(), ...this.#dormant.values()].map(({ dueAt }) => dueAt))
   }
   /** The running attempts of steps. */
-  get attempts(): readonly Attempt[] {
+  get running(): readonly Attempt[] {
     return [...this.#runs.values()].flatMap(({ attempts, awaited }) => [...attempts, ...awaited])
   }
 
-  readonly #mayBeginSteps = (): boolean => !this.#isMoving && !this.#parts.services.isLeaving()
+  readonly #mayBeginSteps = (): boolean => !this.#isMoving && !this.#parts.services.taskQueue.isLeaving()
 
   /** Takes over from the object that has passivated. */
   inherit(note: SleepNote): void {
@@ -128,8 +139,18 @@ export class WorkflowRuns implements WorkflowRunner {
     }
   }
 
-  follow(): void {
-    const { log } = this.#parts
+  start(): void {
+    if (this.#parts.log.taskQueue.workflows.heads.length > 0) this.#follow()
+  }
+
+  tasksChanged(changes: readonly TaskQueueChange[]): void {
+    if (changesWorkflows(changes)) this.#follow()
+  }
+
+  /** Begins and stops runs, so that they match the task queue. */
+  #follow(): void {
+    const { log, taskQueue } = this.#parts
+    if (!taskQueue.mayBeginWork()) return
     for (const [id, { head, places }] of this.#dormant)
       if (log.taskQueue.workflows.get(id)?.head !== head && this.#dormant.delete(id))
         for (const place of places) place.free()
@@ -155,11 +176,15 @@ export class WorkflowRuns implements WorkflowRunner {
       this.#parts,
       workflow,
       this.#mayBeginSteps,
-      () => this.updates.heard(method),
+      () => this.#updates.heard(method),
       places,
     )
     this.#runs.set(id, run)
     outside(() => run.start(this.#resumed.has(key)).catch(() => {})) // The next object continues it.
+  }
+
+  beforeTurn(): Promise<void> | undefined {
+    return this.#updates.write()
   }
 
   stateChanged(): void {
@@ -170,7 +195,7 @@ export class WorkflowRuns implements WorkflowRunner {
     const { services, taskQueue } = this.#parts
     const now = services.clock.wall()
     if (this.dueAt > now) return
-    const held = services.holdAlarm?.(this.dueAt)
+    const held = services.taskQueue.holdAlarm?.(this.dueAt)
     this.#isHeld = held !== undefined
     void held?.then(() => {
       this.#isHeld = false
@@ -182,18 +207,17 @@ export class WorkflowRuns implements WorkflowRunner {
   }
 
   /** Begins no more steps, and waits for the running ones. A peer that leaves has done that already, within its own limit. */
-  async finishSteps(): Promise<void> {
-    const { clock, isLeaving } = this.#parts.services
+  async finish(): Promise<void> {
+    const { clock, isLeaving } = this.#parts.services.taskQueue
     this.#isMoving = true
-    await pollUntil(clock, () => this.attempts.length === 0, LAST_STEPS_MS, isLeaving)
+    await pollUntil(clock, () => this.running.length === 0, LAST_STEPS_MS, isLeaving)
   }
 
-  /** `isLost`: their thread is gone. */
-  stop(isLost = false): void {
+  stop(isLost: boolean): void {
     for (const run of this.#runs.values()) run.stop(isLost)
     this.#runs.clear()
     for (const { places } of this.#dormant.values()) for (const place of places) place.free()
     this.#dormant.clear()
-    this.updates.stop()
+    this.#updates.stop()
   }
 }

@@ -1,25 +1,26 @@
 // Makes records of the updates that the steps of one actor have made in its executor (./updates.ts).
 
 import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
+import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
 import type { Outcome } from '../../kernel/execute/executor.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { Attempt } from './attempt.ts'
 import { STORE_UPDATES } from './flow-requests.ts'
-import { checked, invoke, type WorkflowParts } from './parts.ts'
+import { checked, invoke } from './parts.ts'
 
 /** Streamed text looks fluent at this interval, and costs twenty records a second. */
 const UPDATE_MS = 50
 
 export class UpdateWriter {
-  readonly #parts: WorkflowParts
+  readonly #parts: CompanionParts
   readonly #attempts: () => readonly Attempt[]
   readonly #soon: Debounce
   /** The method of a workflow with pending updates, for the history. */
   #method: string | undefined
   #isStopped = false
 
-  constructor(parts: WorkflowParts, attempts: () => readonly Attempt[]) {
+  constructor(parts: CompanionParts, attempts: () => readonly Attempt[]) {
     this.#parts = parts
     this.#attempts = attempts
     this.#soon = new Debounce(parts.services.clock, UPDATE_MS, () => parts.takeTurn(async () => this.write()))

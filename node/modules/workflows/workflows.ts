@@ -5,6 +5,7 @@ import type { ActorClass } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { checkHost } from '../../driver/rights.ts'
+import type { CompanionType } from '../../kernel/activation/actor-module.ts'
 import { isOver } from '../../kernel/activation/callers.ts'
 import type { Kernel } from '../../kernel/kernel.ts'
 import type { Module } from '../../kernel/module.ts'
@@ -13,9 +14,14 @@ import { shardOf } from '../kv/limits.ts'
 import { HINT_MS, type LimitGrant, SLOT } from './limit-reports.ts'
 import { limiterOn } from './limiter.ts'
 import { OpenWorkflows } from './open-workflows.ts'
+import { WorkflowRuns } from './runs.ts'
 
 export class Workflows implements Module {
   readonly actors: readonly ActorClass[]
+  readonly companion: CompanionType = {
+    isNeeded: ({ log }) => log.taskQueue.workflows.heads.length > 0,
+    make: (actor) => new WorkflowRuns(actor),
+  }
   readonly open: OpenWorkflows
   readonly #kernel: Kernel
 
@@ -38,6 +44,11 @@ export class Workflows implements Module {
     this.#kernel = kernel
     this.actors = [limiter]
     this.open = new OpenWorkflows(kernel.parts)
+  }
+
+  /** Whether a workflow at this peer does more than wait. */
+  get isBusy(): boolean {
+    return this.#kernel.host.companions.some((each) => each instanceof WorkflowRuns && each.isBusy)
   }
 
   async terminate(type: string | ActorClass, name: string, id: string): Promise<void> {

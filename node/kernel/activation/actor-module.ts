@@ -1,0 +1,56 @@
+// The hooks through which a module takes part in the life of one actor. They are members of its `Module` (../module.ts).
+
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { TaskCompanion, TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
+import type { LiveActorInit } from './live-actor-init.ts'
+
+export interface ActorModule {
+  /** Gives a companion to each live actor for which `isNeeded` is true. */
+  readonly companion?: CompanionType
+}
+
+/** Each live actor has at most one companion of a type. `LiveActor.companion` also makes one on demand. */
+export interface CompanionType<Made extends Companion = Companion> {
+  /** Asked when the object is made, and after each record that changes the task queue. */
+  isNeeded?(actor: Pick<LiveActorInit, 'entry' | 'info' | 'log'>): boolean
+  make(actor: CompanionParts): Made
+}
+
+/**
+ * A companion works for one object of an actor without being called, and ends with that object.
+ *
+ * Take a workflow whose sleep is over. The actor's `WorkflowRuns` hears `ring`, takes a turn between two calls, runs the code
+ * through the `executor`, and commits the change. Meanwhile it `isBusy`, so the actor stays in memory.
+ *
+ * {@link TaskCompanion} has the members that the task queue calls: when work may begin, when it is due, and when it stops.
+ */
+export interface Companion extends TaskCompanion {
+  /** Work outside of turns that a move would interrupt, such as the attempts of steps. A peer that leaves waits for it. */
+  readonly running?: readonly object[]
+  /** About the memory that the companion takes. */
+  readonly bytes?: number
+  /** True if stored work waits for a change of the state. A change by `onDeactivate` then wakes the actor again. */
+  readonly awaitsChange?: boolean
+  /** Commits what the next turn has to see. Undefined if there is nothing. A rejection counts like that of a turn. */
+  beforeTurn?(): Promise<void> | undefined
+  /** A record has changed what a read can see. */
+  stateChanged?(): void
+  /** Memory is short, and the actor cannot leave it. */
+  shed?(): void
+  /** The object is about to move or restart. Resolves when `running` is empty, or has had enough time. */
+  finish?(): Promise<void>
+}
+
+/** What a companion can do with its live actor. */
+export interface CompanionParts extends LiveActorInit {
+  readonly taskQueue: TaskQueueRunner
+  /** True if the companion is made together with the object, so all that the log has is from earlier objects. */
+  readonly cameWithObject: boolean
+  /**
+   * Runs the work between two calls, never at once. If it rejects, the actor starts again from its log. The work also runs if
+   * the companion has been stopped meanwhile, and must not commit then.
+   */
+  readonly takeTurn: (work: () => Promise<void>) => void
+  /** Makes one record, in a turn. `did` is its label in the history. */
+  readonly commit: (patches: Uint8Array | undefined, changes: readonly TaskQueueChange[], did: string) => void
+}
