@@ -346,7 +346,8 @@ export class ClientSession {
     if (kept === undefined) return
     if (message.kind === 'ended') return this.#retry(kept, body as Problem)
     const attempt = kept.attempt!
-    const isAnswer = message.kind === 'value' || message.kind === 'fresh'
+    // A later `value` may have left before the gateway got the `refresh`.
+    const isAnswer = message.kind === 'fresh' || (message.kind === 'value' && !attempt.isAnswered)
     attempt.isAnswered ||= isAnswer
     if (message.kind !== 'fresh') attempt.isLive = message.live
     kept.failures = 0

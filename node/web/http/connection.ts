@@ -9,7 +9,7 @@ import { BadInputError } from '../../api/errors.ts'
 import type { Presence, PresenceIdentity, Watch, WatchState } from '../../api/watch.ts'
 import type { Budget } from './budget.ts'
 import { decodeClientMessage } from './decode.ts'
-import { patchText, wholeText } from './encode.ts'
+import { ClientCopy } from './encode.ts'
 import type { Admitted, Guard, Login, Wish } from './guard.ts'
 import type { MeteredWatch } from './metered-watch.ts'
 import { PacedSocket } from './paced-socket.ts'
@@ -37,8 +37,9 @@ interface Held {
   readonly since: number
   readonly leave: () => void
   watch?: MeteredWatch
-  /** What the client has of the watch. */
-  sent?: WatchState<unknown>
+  readonly copy: ClientCopy
+  /** The newest value has not been sent. It may have been dropped meanwhile [large-watch-rests]. */
+  isBehind?: boolean
   presence?: Presence
   isRefreshing?: boolean
   /** An equal watch, which runs only during a refresh: for a new watcher, the host runs the method again. */
@@ -109,17 +110,16 @@ export class ClientConnection {
     const visit = new Visit(this.#guard, this.#transport)
     const client = this.#client
     try {
-      const pay = (budget: Budget): undefined => {
-        budget.requests.pay(1)
-        budget.checkRoom('request')
-      }
-      const refusal = await client?.budget
+      let refusal = await client?.budget
         .fairTurn()
-        .then(() => client.budget.inTurn('request', () => pay(client.budget)))
+        .then(() => client.budget.inTurn('request', () => void client.budget.requests.pay(1)))
         .catch((error: RequestRefused) => error)
       if (!this.#socket.isOpen) return
       const decode = () => decodeClientMessage(text)
       const { message, body } = client ? client.budget.callMs.time(decode) : decode()
+      // Others may have filled the user's memory, which must not end a watch or presence that exists.
+      const isNew = message.kind === 'call' || ('id' in message && !this.#held.has(message.id))
+      if (isNew) refusal ??= client?.budget.holdings.refusalOf('request')
       if (message.kind === 'hello') await this.#hello(message, visit)
       else if (client === undefined) throw new RequestRefused('BAD_REQUEST', 'Say hello first.')
       else if (message.kind === 'end') this.#end(message.id)
@@ -243,9 +243,9 @@ export class ClientConnection {
 
   /** A page drops its optimistic update when the call resolves. It would flicker if its watches lacked the change then. */
   async #showChanges({ type, name }: Wish): Promise<void> {
-    const fresh = [...this.#held.values()].flatMap(({ admitted: { wish, query }, watch, since, sent }) => {
+    const fresh = [...this.#held.values()].flatMap(({ admitted: { wish, query }, watch, since, copy }) => {
       // The method may have called actors of any type. But a list that is not ready must not slow down each call.
-      const readsOthers = query !== undefined || sent === undefined || sent.isQuery
+      const readsOthers = query !== undefined || copy.state === undefined || copy.state.isQuery
       const isAwaited =
         (readsOthers && (watch?.live || performance.now() - since < FRESH_MS)) ||
         (query === undefined && wish.type === type && wish.name === name)
@@ -282,7 +282,7 @@ export class ClientConnection {
       const admitted = await guard.admit(asked, () => body)
       if (!this.#socket.isOpen) return visit.answered()
       const leave = guard.keep(admitted, (error) => this.#lose(held, error))
-      const held: Held = { id, visit, admitted, since: performance.now(), leave }
+      const held: Held = { id, visit, admitted, since: performance.now(), leave, copy: new ClientCopy() }
       this.#held.set(id, held)
       if (kind === 'watch') return visit.reach(() => this.#watch(held))
       // With the user in it, nobody can replace the presence of another.
@@ -308,13 +308,16 @@ export class ClientConnection {
 
   #watch(held: Held): void {
     const { admitted } = held
-    held.watch = this.#guard.watch(admitted, (state) => {
+    const hear = (state: WatchState<unknown>): void => {
       if (this.#held.get(held.id) !== held) return
       if (state.error !== undefined) this.#fail(held, state.error)
       if (state.isOver) return
+      if (state.hasValue) held.isBehind = true
+      else held.copy.dropValue()
       if (this.#socket.isFull || this.#unsent.has(held)) this.#unsent.set(held, state)
       else this.#show(held, state)
-    })
+    }
+    held.watch = this.#guard.watch(admitted, hear, () => !this.#socket.isFull)
     held.twin = this.#guard.twinOf(admitted)
   }
 
@@ -325,8 +328,10 @@ export class ClientConnection {
     held.isRefreshing = true
     try {
       await this.#guard.allowAgain(held.admitted)
-      await (held.watch?.fresh(held.twin) ?? held.presence?.seen())
-      await this.#socket.room() // by then the value is sent
+      do {
+        await (held.watch?.fresh(held.twin) ?? held.presence?.seen())
+        await this.#socket.room() // by then the value is sent, or dropped
+      } while (held.isBehind && this.#socket.isOpen && this.#held.get(id) === held)
       if (this.#held.get(id) === held) this.#socket.send({ kind: 'fresh', id })
     } catch (error) {
       this.#lose(held, error)
@@ -343,17 +348,17 @@ export class ClientConnection {
   }
 
   #show(held: Held, state: WatchState<unknown>): void {
-    const { id, sent, visit } = held
-    const { live, restarts } = state
+    const { id, copy, visit } = held
+    const { live, restarts, hasValue } = state
+    const { budget } = this.#client!
+    if (!hasValue && copy.state === undefined) return
+    if (hasValue && budget.holdings.refusalOf('underWay')) return held.watch?.dropValue()
     try {
-      const { budget } = this.#client!
-      budget.checkRoom('underWay')
-      budget.rateForValue(sent).time(() => {
-        const body = sent === undefined ? wholeText(state, 'devalue') : patchText(sent, state)
-        const change = body === undefined ? 'status' : 'patch'
-        this.#socket.send({ kind: sent === undefined ? 'value' : change, id, live, restarts }, body)
+      budget.rateForValue(copy.state).time(() => {
+        const { kind, body } = copy.changeTo(state, 'patches')
+        this.#socket.send({ kind, id, live, restarts }, body)
       })
-      held.sent = state
+      if (hasValue) held.isBehind = false
       visit.answered()
     } catch (error) {
       this.#fail(held, error)
@@ -382,7 +387,7 @@ export class ClientConnection {
       held.visit.answered()
       held.watch?.close()
     }
-    if (held.watch === undefined || held.sent !== undefined) free()
+    if (held.watch === undefined || held.copy.state !== undefined || held.isBehind) free()
     else held.watch.fresh().then(free, free) // [first-run-is-paid]
   }
 }

@@ -1,5 +1,6 @@
 // Writes values for clients. All equal watches of a peer share their values, so each is compared and written only once.
 
+import { hash } from 'node:crypto'
 import { types } from 'node:util'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
@@ -50,14 +51,46 @@ function once<Made>(known: WeakMap<object, Made>, state: State, make: () => Made
   return known.get(key)!
 }
 
-export const wholeText = (state: State, encoding: Encoding): string =>
+const wholeText = (state: State, encoding: Encoding): string =>
   once(recentTexts()[encoding], state, () => encodeValue(state.value, encoding))
 
 /** Undefined if the values are equal. */
-export function patchText(before: State, after: State): string | undefined {
+function patchText(before: State, after: State): string | undefined {
   const toAfter = once(recentTexts().patches, after, () => new WeakMap())
   return once(toAfter, before, () => {
     const patch = difference(before.value, after.value)
     return patch && encodeBody(patch)
   })
+}
+
+/** `status`: the client has the value already. */
+type Change = { readonly kind: 'value' | 'patch' | 'status'; readonly body?: string }
+
+/** What one client has of a watch. */
+export class ClientCopy {
+  /** What was sent last. Undefined before the first value. */
+  state: State | undefined
+  /** Stands for a value that the gateway has dropped, so that the client does not get the same one after each rest. */
+  #digest: string | undefined
+
+  /** [large-watch-rests] */
+  dropValue(): void {
+    this.state &&= { ...this.state, value: undefined, hasValue: false }
+  }
+
+  /** What brings the client to `state`. */
+  changeTo(state: State, encoding: Encoding | 'patches'): Change {
+    const [before, digest] = [this.state, this.#digest]
+    this.state = state
+    if (!state.hasValue || (before?.hasValue && Object.is(before.value, state.value)))
+      return { kind: 'status' }
+    this.#digest = undefined
+    if (before?.hasValue && encoding === 'patches') {
+      const body = patchText(before, state)
+      return body === undefined ? { kind: 'status' } : { kind: 'patch', body }
+    }
+    const body = wholeText(state, encoding === 'patches' ? 'devalue' : encoding)
+    if (!state.live || before?.hasValue === false) this.#digest = hash('sha256', body)
+    return digest !== undefined && digest === this.#digest ? { kind: 'status' } : { kind: 'value', body }
+  }
 }

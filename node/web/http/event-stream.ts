@@ -1,8 +1,7 @@
 // A watch as server-sent events. An event is made only when the client can take it, from the newest state: nothing queues.
 
 import type { WatchState } from '../../api/watch.ts'
-import type { Encoding } from './decode.ts'
-import { wholeText } from './encode.ts'
+import { ClientCopy } from './encode.ts'
 import type { Admitted, Guard, Login } from './guard.ts'
 import { BEAT_MS } from './protocol.ts'
 import { within } from './rechecks.ts'
@@ -28,7 +27,8 @@ export async function eventStream(
   if (seat.evicted) throw seat.evicted
   const unread = budget.hold(0)
   let newest: State
-  let sent: State | undefined
+  const copy = new ClientCopy()
+  const heard = Promise.withResolvers<void>()
   let failure: { readonly error: unknown } | undefined
   let isWanted = false
   let stream: ReadableStreamDefaultController<Uint8Array>
@@ -53,13 +53,13 @@ export async function eventStream(
       stream.close()
       return
     }
+    const sent = copy.state
+    if (sent === newest || (sent === undefined && !newest.hasValue)) return
+    if (newest.hasValue && budget.holdings.refusalOf('underWay')) return watch.dropValue()
     try {
-      if (sent === newest) return
-      budget.checkRoom('underWay')
       budget.rateForValue(sent).time(() => {
-        const events = eventsBetween(sent, newest, encoding)
-        sent = newest
-        send(events)
+        const { body } = copy.changeTo(newest, encoding)
+        send(statusEvent(sent, newest) + (body === undefined ? '' : `data: ${body}\n\n`))
       })
     } catch (error) {
       fail(error)
@@ -76,19 +76,22 @@ export async function eventStream(
     dropLogin = keepLogin(login)
   }
 
-  const watch = guard.watch(admitted, (state) => {
+  const hear = (state: State): void => {
     newest = state
+    heard.resolve()
+    if (!state.hasValue) copy.dropValue()
     if (!state.isOver) return flush()
     dropLogin()
     leave?.()
     fail(state.error)
-  })
+  }
+  const watch = guard.watch(admitted, hear, () => isWanted)
   let dropLogin = keepLogin(admitted.login)
   let leave: (() => void) | undefined
   seat.end = fail
   try {
     leave = guard.keep(admitted, fail)
-    await watch.fresh()
+    await Promise.race([watch.fresh(), heard.promise])
   } catch (error) {
     fail(error)
   }
@@ -126,11 +129,7 @@ export async function eventStream(
 }
 
 /** The status comes first, because it says whether the value may have gone back. */
-function eventsBetween(sent: State | undefined, state: State, encoding: Encoding): string {
-  const { live, restarts, value } = state
+function statusEvent(sent: State | undefined, { live, restarts }: State): string {
   const isAsBefore = live === (sent?.live ?? true) && restarts === (sent?.restarts ?? 0)
-  const status = isAsBefore ? '' : `event: status\ndata: ${JSON.stringify({ live, restarts })}\n\n`
-  return sent !== undefined && Object.is(sent.value, value)
-    ? status
-    : `${status}data: ${wholeText(state, encoding)}\n\n`
+  return isAsBefore ? '' : `event: status\ndata: ${JSON.stringify({ live, restarts })}\n\n`
 }

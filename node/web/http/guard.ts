@@ -72,7 +72,11 @@ export interface Asked {
   readonly budget: Budget
   readonly wish: Wish
   readonly encoding: Encoding
-  readonly visit: { whenAnswered(free: () => void): void; changedNothing(): void }
+  readonly visit: {
+    whenAnswered(free: () => void): void
+    changedNothing(): void
+    report(error: unknown): void
+  }
 }
 
 /** A request that has passed all checks. */
@@ -213,16 +217,20 @@ export class Guard {
   /** Counts a watch or a presence, and calls `end` if a recheck refuses it. Returns the function that stops both. */
   keep(admitted: Admitted, end: (error: unknown) => void): () => void {
     const { login, budget, wish, bytes, version, query } = admitted
-    budget.checkRoom('watch')
     const prefixes = query?.prefixes ?? [query?.prefix ?? []]
     const names = prefixes.flatMap((prefix) => prefix.slice(0, NAMING_PARTS))
     const named = names.flatMap((name) =>
       Array.from(this.#types.values(), ({ info }) => subjectOf(info.name, String(name))),
     )
     const subjects = [subjectOf(login.user.id), subjectOf(wish.type, wish.name), ...new Set(named)]
-    const unfollow = this.#rechecks.follow({ subjects, version, check: () => this.allowAgain(admitted), end })
     // The watcher and the host each have the arguments, and a key that is made of them.
     const holding = budget.hold(BYTES_OF.watch + 4 * bytes + BYTES_OF.name * (names.length + named.length))
+    const refusal = budget.holdings.refusalOf('watch')
+    if (refusal !== undefined) {
+      holding(0)
+      throw refusal
+    }
+    const unfollow = this.#rechecks.follow({ subjects, version, check: () => this.allowAgain(admitted), end })
     return () => {
       holding(0)
       unfollow()
@@ -473,13 +481,19 @@ export class Guard {
     expected.answerBytes = Math.max(bytes, expected.answerBytes ?? ANSWER_BYTES.least)
   }
 
-  /** Begins a watch. It ends with an error if the user has no memory for its value. */
-  watch(admitted: Admitted, hear: (state: WatchState<unknown>) => void): MeteredWatch {
+  /** Begins a watch. `hear` and `isReady` are those of MeteredWatchInit. */
+  watch(
+    admitted: Admitted,
+    hear: (state: WatchState<unknown>) => void,
+    isReady: () => boolean,
+  ): MeteredWatch {
     return new MeteredWatch({
       budget: admitted.budget,
       open: () => this.#watchOf(admitted),
       allow: () => within(this.settings.limits.sendTimeoutMs, this.allowAgain(admitted)),
       hear,
+      isReady,
+      report: (error) => admitted.visit.report(error),
       onFirst: (bytes) => this.#payForAnswer(admitted, bytes),
     })
   }

@@ -10,6 +10,7 @@
 // had to go would only come back, and push out the next.
 //
 // - [largest-gives-way] Where the tree is full, a branch grows only at the expense of a clearly larger sibling.
+// - [values-go-first] A user's large watches drop their values before the user loses a connection. Others may have made them large.
 // - [calls-keep-headroom] Connections and watches never fill a limit, and the last part is for users who hold little.
 // - [slow-transfers-give-way] Many cookies can fill even that part, with bodies that never end and answers that nobody
 //   reads. Then the oldest of those is dropped. An honest one is over before it becomes the oldest.
@@ -39,6 +40,7 @@ const roomNeeded = (): RequestRefused =>
 export class Holdings {
   /** The oldest comes first. */
   readonly #evictions = new Set<(why: RequestRefused) => void>()
+  #values: Set<() => void> | undefined
   readonly #parent: Holdings | undefined
   readonly #limits: Amounts
   readonly #refusal: () => RequestRefused
@@ -77,6 +79,13 @@ export class Holdings {
     return () => this.#evictions.delete(end)
   }
 
+  /** The same for the value of a watch [values-go-first]. */
+  onValueEviction(drop: () => void): () => void {
+    this.#values ??= new Set()
+    this.#values.add(drop)
+    return () => this.#values?.delete(drop)
+  }
+
   /** The same for a body or an answer that is on its way. `end` must free its bytes at once. */
   onTransferEviction(end: (why: RequestRefused) => void): () => void {
     const lists = [this.#evictions]
@@ -92,8 +101,14 @@ export class Holdings {
 
   /** Throws RequestRefused unless this user may hold more. It may end a connection of another. */
   makeRoom(purpose: Purpose): void {
+    const refusal = this.refusalOf(purpose)
+    if (refusal !== undefined) throw refusal
+  }
+
+  /** Like {@link makeRoom}, but returns the error. */
+  refusalOf(purpose: Purpose): RequestRefused | undefined {
     const own = this.#held.bytes
-    if (own > this.#limits.bytes * SHARES.own[purpose]) throw this.#refusal()
+    if (own > this.#limits.bytes * SHARES.own[purpose]) return this.#refusal()
     const isSmallCall = (purpose === 'request' || purpose === 'underWay') && own <= LITTLE.bytes
     for (let above = this.#parent; above !== undefined; above = above.#parent) {
       const { bytes, connections } = above.#held
@@ -101,14 +116,15 @@ export class Holdings {
       if (filled > SHARES.shared[purpose]) {
         const mayGrow = this.#displace(above, 'bytes') || isSmallCall // [calls-keep-headroom]
         if (isSmallCall) above.#dropTransfers()
-        if (!mayGrow || above.#held.bytes > above.#limits.bytes) throw above.#refusal()
+        if (!mayGrow || above.#held.bytes > above.#limits.bytes) return above.#refusal()
       } else if (
         purpose === 'connection' &&
         connections >= above.#limits.connections &&
         !this.#displace(above, 'connections')
       )
-        throw above.#refusal()
+        return above.#refusal()
     }
+    return undefined
   }
 
   /** [slow-transfers-give-way] */
@@ -148,6 +164,9 @@ export class Holdings {
 
   /** False if it has only running calls, which nothing can take back. */
   #evict(measure: Measure): boolean {
+    const [dropValue] = (measure === 'bytes' && this.#values) || []
+    dropValue?.() // [values-go-first]
+    if (dropValue !== undefined) return true
     const [oldest] = this.#evictions
     if (oldest === undefined)
       return (

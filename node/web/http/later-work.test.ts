@@ -71,8 +71,16 @@ async function serve(budget: GatewayOptions['budget'] = {}) {
       body: JSON.stringify(args),
       headers: { 'content-type': 'application/json' },
     })
-  const watch = (path: string) => status(path, { headers: { accept: 'text/event-stream' } })
-  return { mesh, errors, call, watch }
+  /** Resolves with whether the watch rests before its first heartbeat. */
+  const rests = async (path: string) => {
+    const headers = { accept: 'text/event-stream' }
+    const { body } = await gateway.fetch(new Request(`http://localhost/mesh/Shelf/${path}`, { headers }))
+    for await (const events of body!.pipeThrough(new TextDecoderStream()))
+      if (events.includes('"live":false')) return true
+      else if (events === ':\n\n') break
+    return false
+  }
+  return { mesh, errors, call, rests }
 }
 
 test('with the default budget, a user makes hundreds of changes in a row that each start a workflow', async () => {
@@ -111,6 +119,6 @@ test.each(['flood', 'floodAtOnce'])('large index rows count as time of the call 
 })
 
 test('the inputs of a live query count as memory of its watcher', async () => {
-  const { watch } = await serve({ heldBytes: 2 ** 20 })
-  expect([await watch('a/sizes?args=[10]'), await watch('a/sizes?args=[200]')]).toEqual([200, 429])
+  const { rests } = await serve({ heldBytes: 2 ** 20, watchMsPerSecond: 1e6 })
+  expect([await rests('a/sizes?args=[10]'), await rests('a/sizes?args=[200]')]).toEqual([false, true])
 })

@@ -1,5 +1,5 @@
 import { beforeEach, expect, it, vi } from 'vitest'
-import { MeshUnavailableError } from '../../api/errors.ts'
+import { MeshUnavailableError, OverloadedError, TooLargeError } from '../../api/errors.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
 import { Accounts, accountOf } from './accounts.ts'
 import { MeteredWatch } from './metered-watch.ts'
@@ -19,13 +19,16 @@ const budgetOf = () =>
 /** A watch whose host is the test. Its first value has cost 5 ms. */
 async function watched(budget = budgetOf()) {
   const [relay, subscribe, close, allow] = [vi.fn(), vi.fn(), vi.fn(), vi.fn(async () => {})]
+  const [isReady, report] = [vi.fn(() => true), vi.fn()]
   const states: WatchState<unknown>[] = []
   const watch = new MeteredWatch({
     budget,
     open: () => ({ relay, subscribe, close, fresh: async () => {} }) as unknown as Watch<unknown>,
     allow,
     hear: (state) => states.push(state),
+    isReady,
     onFirst: () => {},
+    report,
   })
   const tell = (state: object) => subscribe.mock.lastCall![0](state)
   const run = async (ms: number, value: unknown, position = '1.0.5') => {
@@ -37,7 +40,8 @@ async function watched(budget = budgetOf()) {
   const rest = async () => {
     for (const ms of [900, 195]) await run(ms, 'costly')
   }
-  return { budget, watch, states, close, allow, tell, run, rest, openings: () => subscribe.mock.calls.length }
+  const openings = () => subscribe.mock.calls.length
+  return { budget, watch, states, close, allow, isReady, report, tell, run, rest, openings }
 }
 
 it('[costly-watch-rests] until its debt is paid, and then goes on', async () => {
@@ -102,10 +106,45 @@ it('a rest goes on while the host is away, and ends with the permission', async 
   expect([openings(), budget.holdings.isEmpty]).toEqual([2, true])
 })
 
-it('a value that outgrows the memory of its user ends the watch', async () => {
-  const { budget, states, run } = await watched()
-  await run(0, { ['k'.repeat(13 * 2 ** 20)]: 0 })
-  await vi.advanceTimersByTimeAsync(1000)
-  expect(states.at(-1)?.error?.message).toContain('heldBytes')
-  budget.checkRoom('watch')
+const LARGE = 'x'.repeat(13 * 2 ** 20)
+
+it('[large-watch-rests] without its value, passes each one on, and is live again when it fits', async () => {
+  const { budget, states, run, isReady, openings } = await watched()
+  await run(1, LARGE)
+  expect([states.at(-1)?.hasValue, budget.holdings.isEmpty]).toEqual([false, true])
+  await vi.advanceTimersByTimeAsync(300)
+  await run(1, `${LARGE}y`)
+  expect(states.slice(-2).map(({ value, live }) => [(value as string)?.at(-1), live])).toEqual([
+    ['y', false],
+    [undefined, false],
+  ])
+  isReady.mockReturnValue(false)
+  await vi.advanceTimersByTimeAsync(5000)
+  expect([openings(), budget.holdings.isEmpty]).toEqual([2, true])
+  isReady.mockReturnValue(true)
+  await vi.advanceTimersByTimeAsync(300)
+  await run(1, 'small')
+  expect(states.at(-1)).toMatchObject({ value: 'small', live: true })
+  expect(states.some(({ isOver }) => isOver)).toBe(false)
+})
+
+it('a user who inflates many watches holds only those that fit, and can call', async () => {
+  const budget = budgetOf()
+  const all = []
+  for (let n = 0; n < 20; n++) all.push(await watched(budget))
+  for (const { run } of all) await run(1, LARGE.slice(0, 5 * 2 ** 20))
+  expect(all.filter(({ states }) => states.at(-1)?.hasValue)).toHaveLength(2)
+  budget.checkRoom('request')
+})
+
+it.each([TooLargeError, OverloadedError])('a watch rests while its host answers with %o', async (Refusal) => {
+  const { states, tell, run, report } = await watched()
+  for (const _ of [1, 2]) {
+    tell({ isOver: true, error: new Refusal('too much') })
+    await vi.advanceTimersByTimeAsync(1000)
+  }
+  expect(states.at(-1)).toMatchObject({ hasValue: false, live: false })
+  expect(report).toHaveBeenCalledOnce()
+  await run(1, 'small')
+  expect(states.at(-1)).toMatchObject({ value: 'small', live: true })
 })

@@ -145,7 +145,7 @@ export type GatewayMessage =
   | { readonly kind: 'result'; readonly n: number }
   /** Body: a Problem. */
   | { readonly kind: 'failed'; readonly n: number }
-  /** Body: the whole value. The first one is as fresh as a read. */
+  /** Body: the whole value. The first one is as fresh as a read. Further ones follow rests of the watch. */
   | (WatchStatus & { readonly kind: 'value'; readonly id: number })
   /** Body: a Patch for the value before. */
   | (WatchStatus & { readonly kind: 'patch'; readonly id: number })

@@ -67,18 +67,18 @@ export class Visit {
   /** Returns what `write` makes of the problem. */
   failed<Written>(error: unknown, write: (problem: Problem) => Written): Written {
     const problem = problemOf(error, this.#executed)
-    if (problem.code === INTERNAL) this.#report(error)
+    if (problem.code === INTERNAL) this.report(error)
     this.answered(problem)
     try {
       return write(problem)
     } catch (unwritable) {
-      this.#report(unwritable) // the data of a PublicError can be anything
+      this.report(unwritable) // the data of a PublicError can be anything
       return write({ ...problem, data: undefined })
     }
   }
 
   /** A logger that throws must not let a client end the process. */
-  #report(error: unknown): void {
+  report(error: unknown): void {
     Promise.resolve(error)
       .then(this.#guard.settings.onError)
       .catch(() => {})

@@ -19,7 +19,7 @@ import {
 } from '../protocol.ts'
 
 export class Room extends Actor<{ lines: string[] }> {
-  static readonly options = { readOnly: ['view', 'who', 'echo', 'banner', 'count'] }
+  static readonly options = { readOnly: ['view', 'who', 'echo', 'banner', 'wall', 'count'] }
   override state = { lines: [] as string[] }
   say(from: GatewayUser, text: string) {
     if (text === 'rude')
@@ -42,6 +42,10 @@ export class Room extends Actor<{ lines: string[] }> {
   /** Changes as a whole with each line. */
   banner(bytes: number) {
     return String.fromCharCode(65 + this.state.lines.length).repeat(bytes)
+  }
+  /** Grows by `bytes` with each line. */
+  wall(bytes: number) {
+    return 'x'.repeat(bytes * this.state.lines.length)
   }
   clear() {
     this._clear()
@@ -88,6 +92,7 @@ export async function served({
           count: [],
           echo: [z.unknown()],
           banner: [z.number()],
+          wall: [z.number()],
         },
         presence: z.string(),
       }),
