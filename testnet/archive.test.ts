@@ -19,6 +19,8 @@ import { isLedByLowest } from './view.ts'
 const PEERS = [0, 1, 2]
 const NAMES = Array.from({ length: 12 }, (_, n) => `${n}`)
 const MOMENTS = 20
+/** After the outage, one round uploads all journals of two deployments. */
+const CATCH_UP_MS = 120_000
 
 interface Payment {
   readonly id: string
@@ -41,8 +43,12 @@ test.skipIf(!hasSeaweed)(
     const statusAt = (peer: number) => new ControlClient(join(net.dir, `peer-${peer}`)).send('GET /v1/status')
     const caughtUp = (time = Date.now()) =>
       net.waitUntil(
-        'the archive has caught up',
-        async () => ((await statusAt(1)).archive?.newest ?? 0) > time,
+        'the archive has caught up, and lacks nothing',
+        async () => {
+          const { newest = 0, lacks } = (await statusAt(1)).archive ?? {}
+          return newest > time && lacks === undefined
+        },
+        CATCH_UP_MS,
       )
     await caughtUp()
 
@@ -67,8 +73,11 @@ test.skipIf(!hasSeaweed)(
       }
     }
     const answered = (): number => payments.filter(({ answeredAt }) => answeredAt).length
-    const work = (more = 150, until = answered() + more) =>
-      net.waitUntil('calls go on', () => answered() > until)
+    // Each wait is for the next answer, so only a standstill fails, however slow the machine is.
+    const work = async (more = 150, until = answered() + more): Promise<void> => {
+      for (let before = answered(); before <= until; before = answered())
+        await net.waitUntil('calls go on', () => answered() > before)
+    }
     const crash = async (peer: number): Promise<void> => {
       await net.kill(peer)
       await work()
@@ -87,7 +96,8 @@ test.skipIf(!hasSeaweed)(
     await crash(1)
     await net.deploy()
     bucket.setOutage(undefined)
-    await caughtUp()
+    const backAt = Date.now()
+    await caughtUp(backAt)
     await work(400)
     await Promise.all(PEERS.map((peer) => net.kill(peer)))
     isOver = true
@@ -96,14 +106,17 @@ test.skipIf(!hasSeaweed)(
 
     const { problems, timelines } = await verifyArchive(archive)
     expect([problems, timelines.map(({ gaps }) => gaps)]).toEqual([[], [[]]])
-    const newest = timelines[0]!.newest!
+    // The last round may have passed a peer that was slow to answer. Then it names the last whole moment [moment-names-lacks].
+    const [lack] = timelines[0]!.lacks ?? []
+    const newest = (lack ? lack.wholeAt : timelines[0]!.newest)!
+    expect(newest).toBeGreaterThan(backAt)
     const random = seededRandom(since)
     const times = Array.from({ length: MOMENTS }, () => Math.round(since + random() * (newest - since)))
-    for (const at of [undefined, ...times]) {
+    for (const at of [lack?.wholeAt, ...times]) {
       const dataDir = mkdtempSync(join(tmpdir(), 'restored-'))
       onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
-      const moment = (await restoreMesh(archive, dataDir, { at })).at
-      expect(moment).toBe(at ?? newest)
+      const { at: moment, lacks } = await restoreMesh(archive, dataDir, { at })
+      expect([moment, lacks]).toEqual([at ?? newest, undefined])
       const node = await createNode({
         dataDir,
         actors: { Account },
@@ -127,7 +140,7 @@ test.skipIf(!hasSeaweed)(
       expect(payments.filter(({ id, beganAt }) => beganAt > moment && present.has(id))).toEqual([])
     }
   },
-  420_000,
+  900_000,
 )
 
 class Orders extends Actor {
