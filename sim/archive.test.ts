@@ -661,6 +661,49 @@ test.each(['kill', 'freeze'] as const)(
   },
 )
 
+test.each(['kill', 'freeze'] as const)(
+  'another peer takes over from a lost archiver whose recovery waits (%s)',
+  async (fault) => {
+    const { at, open, now } = await archivedMesh(3, { types: [Ledger, cacheWith(1)] })
+    const [zero, one] = at.ids as [PeerId, PeerId]
+    const { past, kv } = at.runtimes.get(one)!
+    const { archiver } = past
+    const caughtUp = (time = now()) =>
+      at.mesh.until('it has caught up', () => (archiver.status?.newest ?? 0) > time)
+    const newest = async () => restored(at, await open(), undefined, 'a', 'wide')
+    await at.place('a', one, 'a')
+    await at.place('wide', zero, 'cached')
+    await caughtUp()
+    expect(archiver.status!.archiver).toBe(zero)
+    at.mesh[fault](zero)
+    await at.mesh.clock.run(20_000)
+    await at.call(one, 'a', 'add', 'after')
+    await caughtUp()
+    expect(await newest()).toMatchObject({
+      lacks: [{ type: 'WideLedger' }],
+      tokens: [['a', 'after'], ['cached']],
+    })
+
+    // Until the manifest that would be the next one of the former archiver has been removed.
+    for (let n = 0; fault === 'freeze' && n < 520; n++) {
+      await at.mesh.await(kv.put('n', n))
+      await at.mesh.await(archiver.flush())
+    }
+    await at.mesh.clock.run(60_000)
+    if (fault === 'kill') await at.mesh.start(zero)
+    else at.mesh.thaw(zero)
+    await at.call(one, 'wide', 'add', 'back')
+    await caughtUp()
+    expect(await newest()).toMatchObject({
+      lacks: [],
+      tokens: [
+        ['a', 'after'],
+        ['cached', 'back'],
+      ],
+    })
+  },
+)
+
 test('[moment-names-lacks]: after the loss is accepted, earlier moments still name it, and the last whole one brings the actors back', async () => {
   const { at, zero, two, now, caughtUp, newest } = await meshWithCache()
   const { backups } = at.runtimes.get(zero)!.past

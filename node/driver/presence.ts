@@ -19,7 +19,7 @@ export function majorityHasRoom(mesh: MeshHandle): boolean {
 }
 
 /** A busy one is not absent. */
-export function absentRegistryReplicas(mesh: MeshHandle): readonly Replica[] {
+export function absentRegistryReplicas(mesh: Pick<MeshHandle, 'pointer' | 'members'>): readonly Replica[] {
   const here = new Set(
     mesh.members().flatMap(({ liveness, description }) => (isLost(liveness) ? [] : description.store)),
   )
@@ -27,7 +27,7 @@ export function absentRegistryReplicas(mesh: MeshHandle): readonly Replica[] {
 }
 
 /** The absent replicas of the registry, if the others are no majority; else none. */
-export function missingRegistryReplicas(mesh: MeshHandle): readonly Replica[] {
+export function missingRegistryReplicas(mesh: Pick<MeshHandle, 'pointer' | 'members'>): readonly Replica[] {
   const [all, absent] = [mesh.pointer?.replicas.length ?? 0, absentRegistryReplicas(mesh)]
   return all - absent.length < majority(all) ? absent : []
 }

@@ -7,7 +7,12 @@ import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { type ArchiveStatus, lacksText } from '../../api/archive.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { SUPERSEDED } from '../../driver/quota.ts'
-import { type Archiver, archiverOf, hostsAndKeepers } from '../../modules/past/archive/archiver.ts'
+import {
+  type Archiver,
+  archiverOf,
+  hostsAndKeepers,
+  type MeshView,
+} from '../../modules/past/archive/archiver.ts'
 import type { Warning } from './lasting-warnings.ts'
 
 /** Far longer than a round, a change of the archiver, or the recovery of a host. */
@@ -21,7 +26,7 @@ const NEW_GAP_MS = 3600_000
 const iso = (time: number): string => new Date(time).toISOString()
 
 export class ArchiveWarnings {
-  readonly #mesh: Pick<MeshDriver, 'registry' | 'self' | 'wall' | 'quota'>
+  readonly #mesh: MeshView & Pick<MeshDriver, 'wall' | 'quota'>
   readonly #archiver: Pick<Archiver, 'status' | 'address'>
   /**
    * When the archive was last known to be current. It never falls: a new archiver begins with the time of the last manifest,
@@ -38,7 +43,7 @@ export class ArchiveWarnings {
   #gapsSeenAt = new Map<number, number>()
 
   constructor(
-    mesh: Pick<MeshDriver, 'registry' | 'self' | 'wall' | 'quota'>,
+    mesh: MeshView & Pick<MeshDriver, 'wall' | 'quota'>,
     archiver: Pick<Archiver, 'status' | 'address'>,
   ) {
     this.#mesh = mesh
@@ -51,7 +56,7 @@ export class ArchiveWarnings {
     const { status } = this.#archiver
     if (quota.isSuperseded) return [TAKEN_OVER]
     const isTold = registry !== undefined && hostsAndKeepers(registry).some(({ peer }) => peer === self)
-    if (!isTold || (status === undefined && archiverOf(registry) === undefined)) {
+    if (!isTold || (status === undefined && archiverOf(this.#mesh) === undefined)) {
       this.#since = undefined
       return []
     }
@@ -61,7 +66,7 @@ export class ArchiveWarnings {
     this.#newest = status?.newest
     const isLate = now - this.#currentAt > BEHIND_MS
     return [
-      ...behind(registry, status, isLate),
+      ...behind(archiverOf(this.#mesh)?.name, status, isLate),
       ...(isLate ? firstUpload(status) : []),
       ...lacking(status),
       ...uncleaned(status),
@@ -88,7 +93,7 @@ export class ArchiveWarnings {
     const peers = hostsAndKeepers(registry).filter(({ leaving }) => !leaving)
     const lacking = peers.filter(({ canHost, canArchive }) => canHost && !canArchive).map(({ name }) => name)
     const texts: string[] = []
-    if (lacking.length > 0 && archiverOf(registry) !== undefined)
+    if (lacking.length > 0 && archiverOf(this.#mesh) !== undefined)
       texts.push(
         `the option archive (--archive) is missing on ${lacking.sort().join(', ')}. The backup stops whenever no peer with that option runs: give it to all hosts`,
       )
@@ -117,11 +122,11 @@ export class ArchiveWarnings {
 }
 
 function behind(
-  registry: RegistryState,
+  archiver: string | undefined,
   status: ArchiveStatus | undefined,
   isLate: boolean,
 ): readonly Warning[] {
-  const why = whyBehind(archiverOf(registry)?.name, status, isLate)
+  const why = whyBehind(archiver, status, isLate)
   if (why === undefined) return []
   const reach =
     status?.newest === undefined ? 'is not being written' : `has nothing after ${iso(status.newest)}`

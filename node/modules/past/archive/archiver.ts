@@ -11,6 +11,7 @@ import { OtherFormat } from '../../../../checkpoint/format.ts'
 import { count, list, number, object, optional, text } from '../../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { compareIds, type LogKey, type PeerId } from '../../../../mesh/ids.ts'
+import { isLost } from '../../../../mesh/membership/facts.ts'
 import { majority } from '../../../../mesh/quorum.ts'
 import { roleIn } from '../../../../mesh/registry/access.ts'
 import { HOSTS, isAmong } from '../../../../mesh/registry/roles.ts'
@@ -27,9 +28,10 @@ import {
 import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
 import { outside } from '../../../api/running-call.ts'
 import { type MeshHandle, requestType } from '../../../driver/mesh-handle.ts'
+import { missingRegistryReplicas } from '../../../driver/presence.ts'
 import { SUPERSEDED } from '../../../driver/quota.ts'
 import { checkHost, isHost } from '../../../driver/rights.ts'
-import { pollUntil, Signal, sleep, within } from '../../../ports/timing.ts'
+import { Debounce, pollUntil, Signal, sleep, within } from '../../../ports/timing.ts'
 import type { ArchivedJournals } from '../history/journal-copies.ts'
 import type { PastParts } from '../parts.ts'
 import { checkNobodyHasKey } from './archive-key.ts'
@@ -94,16 +96,29 @@ export interface ArchiveInit {
   readonly retentionMs?: number | undefined
 }
 
+export type MeshView = Pick<MeshHandle, 'self' | 'registry' | 'pointer' | 'members'>
+
 const isLive = ({ boots }: RegistryState, { boot }: PeerEntry): boolean => boots.get(boot)?.status === 'live'
 
 /** The live ones. Each is told how far the archiver has got. */
 export const hostsAndKeepers = (registry: RegistryState): readonly PeerEntry[] =>
   [...registry.peers.values()].filter((each) => (each.canHost || each.canKeep) && isLive(registry, each))
 
-/** A peer that leaves goes on only if no other one can. One without a key comes last, because it would refuse. */
-export const archiverOf = (registry: RegistryState): PeerEntry | undefined =>
-  hostsAndKeepers(registry)
-    .filter((each) => each.canArchive)
+/**
+ * A peer that leaves goes on only if no other one can. One without a key comes last, because it would refuse.
+ *
+ * The boot of a lost peer stays `live` while its recovery waits, which can be days. So membership counts, too, unless `mesh`
+ * is the one that is cut off. While peers disagree about that, [one-manifest-per-number] keeps their archivers apart.
+ */
+export function archiverOf(mesh: MeshView): PeerEntry | undefined {
+  const { registry } = mesh
+  if (registry === undefined) return undefined
+  const members = missingRegistryReplicas(mesh).length > 0 ? [] : mesh.members()
+  const lost = new Set(
+    members.flatMap(({ peer, liveness }) => (isLost(liveness) && peer !== mesh.self ? peer : [])),
+  )
+  return hostsAndKeepers(registry)
+    .filter((each) => each.canArchive && !lost.has(each.peer))
     .filter((each) => isAmong(roleIn(registry, each.peer), HOSTS))
     .sort(
       (a, b) =>
@@ -111,6 +126,7 @@ export const archiverOf = (registry: RegistryState): PeerEntry | undefined =>
         Number(a.leaving) - Number(b.leaving) ||
         compareIds(a.peer, b.peer),
     )[0]
+}
 
 /** No other peer can change an actor, and the registry has the quorum that a last round needs. */
 function isLastHost({ registry, pointer, self }: MeshHandle): boolean {
@@ -146,12 +162,15 @@ export class Archiver {
   #newRetentionMs: number | undefined
   /** What the options of the other peers ask for. */
   readonly #leastRetentionMs = new Map<PeerId, number>()
+  /** The archiver can be lost without a change of the registry. */
+  readonly #nextLook: Debounce
 
   constructor(parts: PastParts, archive: ArchiveInit | undefined) {
     const { mesh, clock } = parts
     this.#parts = parts
     this.#archive = archive
     this.#wake = new Signal(clock)
+    this.#nextLook = new Debounce(clock, ROUND_MS, () => this.registryChanged())
     this.#ownership = new Ownership({
       ...parts,
       objects: archive?.objects,
@@ -185,8 +204,8 @@ export class Archiver {
 
   /** {@link status}, or until the first report what this peer knows by itself. */
   get shown(): ArchiveStatus | undefined {
-    const { registry, quota } = this.#parts.mesh
-    const [address, archiver] = [this.address, registry && archiverOf(registry)?.peer]
+    const { quota } = this.#parts.mesh
+    const [address, archiver] = [this.address, archiverOf(this.#parts.mesh)?.peer]
     const known = this.status ?? (address ? { address, archiver, gaps: [], bytes: 0 } : undefined)
     return known && quota.isSuperseded ? { ...known, problem: SUPERSEDED } : known
   }
@@ -206,10 +225,12 @@ export class Archiver {
   registryChanged(): void {
     this.#ownership.follow()
     if (!this.#isRunning && this.#isArchiver) void outside(() => this.#run())
+    if (this.isSet && !this.#parts.closed()) outside(() => this.#nextLook.ask())
   }
 
   stop(): void {
     this.#wake.raise()
+    this.#nextLook.stop()
     this.#ownership.stop()
     void this.#archive?.objects.close()
   }
@@ -320,8 +341,7 @@ export class Archiver {
   async setRetention(days: number): Promise<void> {
     const retentionMs = retentionMsOf(days)
     checkHost(this.#parts.mesh, 'setting the retention')
-    const { registry } = this.#parts.mesh
-    if (!(registry && archiverOf(registry))) this.#required('setting the retention')
+    if (!archiverOf(this.#parts.mesh)) this.#required('setting the retention')
     const failure = await this.#askForRound({ retentionMs }, FLUSH_MS).then(
       () => this.status?.problem,
       reasonOf,
@@ -349,12 +369,12 @@ export class Archiver {
 
   get #isArchiver(): boolean {
     const { mesh, closed } = this.#parts
-    return this.isSet && !closed() && mesh.admitted && archiverOf(mesh.registry!)?.boot === mesh.boot
+    return this.isSet && !closed() && mesh.admitted && archiverOf(mesh)?.boot === mesh.boot
   }
 
   async #askForRound(request: Round, timeoutMs: number): Promise<void> {
     const { mesh } = this.#parts
-    const archiver = mesh.registry && archiverOf(mesh.registry)
+    const archiver = archiverOf(mesh)
     if (archiver) this.#hear(await mesh.ask(archiver.peer, ARCHIVE_NOW, request, timeoutMs))
   }
 

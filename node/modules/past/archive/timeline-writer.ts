@@ -19,7 +19,8 @@
 // - [damage-ends-timeline] A timeline whose marker is damaged, or which cannot grow without an object that is, is followed by a
 //   new one with all that the mesh has. Nothing is written over the damage, because a person may still mend it.
 // - [writer-ends-with-boot] Other peers have archived while this one was taken for dead. They may have removed the manifest
-//   with its next number as too old, so the conditional put would not tell.
+//   with its next number as too old, so the conditional put would not tell. A boot whose recovery has waited may go on, so
+//   the writer also looks for later manifests, if it has not done so for a minute.
 // - [strays-expire] An upload that was cut short leaves objects without a manifest. Usually the next replay comes across
 //   their log. If the registry of that time is gone, they are listed as retired logs, or they would keep erased data for ever.
 // - [horizon-before-removal] A log is removed only after a manifest has given up the moments that need it.
@@ -502,6 +503,7 @@ export class TimelineWriter {
 
   #commit(): Promise<void> {
     const commit = async (): Promise<void> => {
+      await this.#checkStore(true)
       const { catalog, retentionMs } = this
       const removed = [...this.#removed]
       const { meshId, clockSteps } = this.#replay.table!
@@ -540,6 +542,7 @@ export class TimelineWriter {
     if ((isDue || timelines.isMounted) && !(await timelines.has(this.timeline))) throw new Overtaken()
     if (!isDue) return
     const present = new Set(await manifestsIn(this.catalog.store))
+    if (present.values().some((n) => n > this.catalog.newest)) throw new Overtaken() // [writer-ends-with-boot]
     if (!this.catalog.chain.every((n) => present.has(n))) this.catalog.beginAnew()
     const numbers = await timelines.numbers()
     if (this.later === undefined && numbers.some((number) => number > this.timeline.number))
