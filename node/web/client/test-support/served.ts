@@ -64,6 +64,7 @@ export async function serve(limits: Partial<GatewayLimits> = {}) {
   const allow = vi.fn((_user: User, { name }: Access) => name !== 'private')
   const gateway = createGateway(node, {
     limits,
+    budget: { watchMsPerSecond: 1e6 }, // On a busy machine, watches would rest.
     user(request) {
       const id = request.headers.get('authorization')?.slice('Bearer '.length)
       return id === undefined ? undefined : { id }
