@@ -5,7 +5,8 @@ import { deviceAuthorization } from 'better-auth/plugins'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { AuthRecord } from '../../node/adapters/better-auth/actors.ts'
 import { AuthCounters } from '../../node/adapters/better-auth/counters.ts'
-import { authActors } from '../../node/adapters/better-auth/index.ts'
+import { authActors, strictSignOut } from '../../node/adapters/better-auth/index.ts'
+import { AuthSweep, noWork } from '../../node/adapters/better-auth/sweep.ts'
 import { type MeshNode, TooLargeError } from '../../node/index.ts'
 import { createTestMesh } from '../../testnet/in-process/index.ts'
 import { byId, census, inDays, optionsOn, signUp, times } from './app.ts'
@@ -30,11 +31,12 @@ const tokens = {
       },
     },
     grant: { fields: { tokenId: reference('token') } },
+    seat: { fields: { tokenId: reference('token'), code: { type: 'string', unique: true } } },
     hold: { fields: { tokenId: reference('token', 'restrict') } },
   },
 } satisfies NonNullable<BetterAuthOptions['plugins']>[number]
 
-const serverOn = (node: MeshNode) => betterAuth({ ...optionsOn(node), plugins: [tokens] })
+const serverOn = (node: MeshNode) => betterAuth({ ...optionsOn(node), plugins: [tokens, strictSignOut()] })
 
 /** The node, with other methods in place of some. */
 const altered = (node: MeshNode, methods: object): MeshNode =>
@@ -94,6 +96,12 @@ test.each(['index', 'transaction'])(
     }
     const { api } = serverOn(altered(mesh.node, { [method]: fail }))
     expect((await api.signOut({ headers: ada.headers, asResponse: true })).status).toBe(503)
+    await expect(api.signOut({ headers: ada.headers })).rejects.toMatchObject({ statusCode: 503 })
+    const withoutPlugin = betterAuth({
+      ...optionsOn(altered(mesh.node, { [method]: fail })),
+      plugins: [tokens],
+    })
+    expect((await withoutPlugin.api.signOut({ headers: ada.headers, asResponse: true })).status).toBe(503)
     expect((await auth.api.signOut({ headers: ada.headers, asResponse: true })).status).toBe(200)
   },
 )
@@ -144,6 +152,158 @@ test('a transaction changes and deletes many records, or none if it throws', asy
   expect(await adapter.transaction((inside) => inside.deleteMany({ model: 'token', where }))).toBe(MANY)
   expect(await census(mesh.node)).toEqual({ user: 1, account: 1, session: 1 })
 })
+
+type Adapter = Awaited<ReturnType<typeof start>>['adapter']
+
+/** More seats than a commit with one phase takes. */
+const SEATS = 130
+const byCode = (value: string) => [{ field: 'code', value }]
+const addSeats = (adapter: Adapter, tokenId?: string) =>
+  adapter.transaction((inside) =>
+    times(SEATS, (n) =>
+      inside.create<{ id: string }>({ model: 'seat', data: { tokenId, code: `${n}` } as never }),
+    ),
+  )
+
+/** An adapter that calls `between` after each of its transactions of the mesh, with their number so far. */
+async function interrupted(node: MeshNode, between: (count: number) => Promise<unknown>): Promise<Adapter> {
+  let count = 0
+  const transaction: MeshNode['transaction'] = async (work) => {
+    const result = await node.transaction(work)
+    await between(++count)
+    return result
+  }
+  return (await serverOn(altered(node, { transaction })).$context).adapter
+}
+
+async function expectNoLeftovers(node: MeshNode, records: Record<string, number>): Promise<void> {
+  expect(await census(node)).toEqual({ user: 1, account: 1, session: 1, ...records })
+  expect([await actorsOf(node, 'AuthSweep'), await node.deadLetters()]).toEqual([0, []])
+}
+
+test('a transaction creates many records, and another gives each a parent of its own', async () => {
+  const { mesh, adapter } = await start()
+  const users = await adapter.transaction((inside) =>
+    times(SEATS, async (n) => {
+      await inside.create({ model: 'token', data: { uses: n } })
+      return inside.create({ model: 'user', data: { name: 'Eve', email: `${n}@example.com` } })
+    }),
+  )
+  await adapter.transaction(async (inside) => {
+    for (const [value, user] of users.entries())
+      await inside.update({
+        model: 'token',
+        where: [{ field: 'uses', value }],
+        update: { userId: user['id'] },
+      })
+  })
+  await adapter.delete({ model: 'user', where: byId(users.at(-1)!['id']) })
+  await expectNoLeftovers(mesh.node, { user: SEATS, token: SEATS - 1 })
+})
+
+test('many unique values pass from record to record in one transaction', async () => {
+  const { mesh, adapter } = await start()
+  const seats = await addSeats(adapter)
+  await adapter.transaction(async (inside) => {
+    await inside.updateMany({ model: 'seat', where: [], update: { code: null } })
+    for (const [n, { id }] of seats.entries())
+      await inside.update({ model: 'seat', where: byId(id), update: { code: `${(n + 1) % SEATS}` } })
+  })
+  expect(await adapter.findOne({ model: 'seat', where: byCode('0') })).toMatchObject({ id: seats.at(-1)!.id })
+  await adapter.transaction(async (inside) => {
+    await inside.deleteMany({ model: 'seat', where: [] })
+    await inside.create({ model: 'seat', data: { code: '7' } })
+  })
+  await expectNoLeftovers(mesh.node, { seat: 1 })
+})
+
+test('a large transaction that loses its last unique value to another request leaves nothing', async () => {
+  const { mesh, adapter } = await start()
+  const slow = await interrupted(mesh.node, async (count) => {
+    expect(await adapter.count({ model: 'seat' })).toBe(count === 1 ? 0 : 1)
+    if (count === 1) await adapter.create({ model: 'seat', data: { code: `${SEATS - 1}` } })
+  })
+  await expect(addSeats(slow)).rejects.toMatchObject({ code: 'TAKEN' })
+  await adapter.create({ model: 'seat', data: { code: '0' } })
+  await expectNoLeftovers(mesh.node, { seat: 2 })
+})
+
+test('[auth-reserved-cannot-fail] a reserved value goes to nobody else, and a deleted parent takes reserved children along', async () => {
+  const { mesh, adapter, add } = await start()
+  const [tokenId] = await add(1, 'token', () => ({}))
+  let rival: Promise<unknown> | undefined
+  let deletion: Promise<unknown> | undefined
+  const slow = await interrupted(mesh.node, async (count) => {
+    if (count === 1) {
+      const state = { model: 'seat', fields: { id: 'r', code: '0' }, unique: [['code']], references: [] }
+      const next = { ...state, expires: false, incarnation: 'r', revision: 0 }
+      rival = mesh.node.actor(AuthRecord, 'rival').replace({ incarnation: '' }, next)
+      await rival.catch(() => {})
+    }
+    if (count !== 4) return // three transactions reserve, and the fourth checks the parent
+    deletion = adapter.delete({ model: 'token', where: byId(tokenId!) })
+    await expect.poll(() => adapter.count({ model: 'token' }), { timeout: 30_000 }).toBe(0)
+  })
+  await addSeats(slow, tokenId)
+  await expect(rival).rejects.toMatchObject({ code: 'TAKEN' })
+  await deletion
+  await expectNoLeftovers(mesh.node, {})
+})
+
+test.each([
+  ['before', 3, {}],
+  ['after', 4, { seat: SEATS }],
+])('a large transaction is all or nothing if its peer dies just %s the commit', async (_, last, records) => {
+  const { mesh } = await start(3)
+  const dying = await interrupted(mesh.peer(2), async (count) => count === last && expect.fail('died'))
+  await expect(addSeats(dying)).rejects.toThrow('died')
+  await mesh.crash(2)
+  await mesh.advance('1 minute')
+  await expectNoLeftovers(mesh.node, records)
+})
+
+test('a reserved record is read as it was and refuses a write, and is free again after an abort', async () => {
+  const { mesh, adapter, add } = await start()
+  const where = byId((await add(1, 'token', () => ({})))[0]!)
+  const { rows } = await mesh.node.index(AuthRecord, 'fields').page({ prefix: ['token', 'id'], states: true })
+  const [record, expected] = [mesh.node.actor(AuthRecord, rows[0]!.name), rows[0]!.state]
+  await mesh.node.actor(AuthSweep, 'large').open()
+  await record.reserve(expected, { sweep: 'large', position: 0, next: undefined, keys: [], awaited: [] })
+  await expect(record.patch(expected, { set: { uses: 9 } })).rejects.toMatchObject({ code: 'AUTH_CONFLICT' })
+  await adapter.transaction(async (inside) => {
+    await inside.update({ model: 'token', where, update: { uses: 1 } })
+    await mesh.advance('1 minute')
+  })
+  expect(await adapter.incrementOne({ model: 'token', where, increment: { uses: 1 } })).toMatchObject({
+    uses: 2,
+  })
+})
+
+test('a process that was too slow cannot commit what has been aborted, and runs again', async () => {
+  const { mesh } = await start()
+  await addSeats(await interrupted(mesh.node, async (count) => count === 3 && mesh.advance('1 minute')))
+  await expectNoLeftovers(mesh.node, { seat: SEATS })
+})
+
+test.each([true, false])(
+  'the further parts of a sweep are made only after a commit: %s',
+  async (isCommitted) => {
+    const { mesh, add } = await start()
+    const ids = await add(3, 'token', () => ({}))
+    const { rows } = await mesh.node
+      .index(AuthRecord, 'fields')
+      .page({ prefix: ['token', 'id'], states: true })
+    const sweep = mesh.node.actor(AuthSweep, 'large')
+    await sweep.open()
+    for (const { name, state } of rows) {
+      const write = { isUser: false, name, expected: { incarnation: state.incarnation }, patches: undefined }
+      await sweep.addPart({ ...noWork(), writes: [write] })
+    }
+    if (isCommitted) await sweep.start(noWork())
+    await mesh.advance('1 minute')
+    await expectNoLeftovers(mesh.node, isCommitted ? {} : { token: ids.length })
+  },
+)
 
 test('[auth-no-orphans] children that keep coming do not hold up a deletion, unless they restrict it', async () => {
   const { mesh, adapter, add, ada } = await start()

@@ -39,7 +39,25 @@ export interface Stored<Own extends Fields = Fields> {
   /** Tells it from an earlier or later record with the same ID. */
   readonly incarnation: string
   readonly revision: number
+  readonly reservation?: Reservation | undefined
 }
+
+/** A write that waits for the outcome of a large commit. No query sees `next`, and no other write can change the record. */
+export interface Reservation {
+  /** The name of the `AuthSweep` that has the outcome. */
+  readonly sweep: string
+  /** The writes take effect in this order, so that a new parent appears before its children. */
+  readonly position: number
+  /** Undefined for a deletion. */
+  readonly next: Stored | undefined
+  /** All that the record holds in the unique index meanwhile: its present keys, and the free ones of `next`. */
+  readonly keys: readonly string[]
+  /** The keys of `next` that other records of the same commit still hold, with the names of those records. */
+  readonly awaited: readonly (readonly [key: string, holder: string])[]
+}
+
+/** In the index `reservations`, the position of a record that awaits keys. */
+export const AWAITING = -1
 
 /** What a writer relies on. A record that does not exist has an empty incarnation. */
 export interface Expected {
@@ -65,6 +83,11 @@ export function keyOf(value: unknown): readonly KeyPart[] | undefined {
   return isOrdered && !Number.isNaN(Number(value)) ? [Number(value), null] : undefined
 }
 
+export const uniqueKeysOf = (record: Stored | undefined): string[] =>
+  record?.unique.map((group) =>
+    digest(JSON.stringify([record.model, group, group.map((field) => record.fields[field])])),
+  ) ?? []
+
 /** A record of Better Auth. Only the adapter calls its methods. */
 export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> {
   static readonly actorName: string = 'AuthRecord'
@@ -87,13 +110,16 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
           key: [parent, JSON.stringify([model, field, target, onDelete])],
         })),
     ),
-    parents: index<readonly [incarnation: string], undefined, Stored>(({ references }) =>
-      references.map(({ incarnation }) => incarnation !== undefined && { key: [incarnation] }),
+    parents: index<readonly [incarnation: string], undefined, Stored>(({ references, reservation }) =>
+      [...references, ...(reservation?.next?.references ?? [])].map(
+        ({ incarnation }) => incarnation !== undefined && { key: [incarnation] },
+      ),
     ),
-    unique: unique<string, undefined, Stored>(({ model, fields, unique }) =>
-      unique.map((group) => ({
-        key: digest(JSON.stringify([model, group, group.map((field) => fields[field])])),
-      })),
+    reservations: index<readonly [sweep: string, position: number], undefined, Stored>(
+      ({ reservation: own }) => own && { key: [own.sweep, own.awaited.length > 0 ? AWAITING : own.position] },
+    ),
+    unique: unique<string, undefined, Stored>((state) =>
+      (state.reservation?.keys ?? uniqueKeysOf(state)).map((key) => ({ key })),
     ),
   }
   override state: Stored<Own> = {
@@ -106,20 +132,52 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
     revision: 0,
   }
 
-  /** @internal */
+  /** @internal For a new child. A reserved change of its parent is no obstacle, but a reserved deletion is. */
   check(expected: Expected): void {
-    if (!this.#is(expected)) throw conflict()
+    const { reservation, incarnation } = this.state
+    if (!this.#is(expected) || (reservation && reservation.next?.incarnation !== incarnation))
+      throw conflict()
   }
 
   /** @internal Creates, changes or deletes the record. */
   replace(expected: Expected, next: Stored | undefined): void {
+    this.#refuseIfReserved()
     this.check(expected) // [auth-commit-checks]
     if (next === undefined) this.context.deleteSelf()
     else this.#store(next)
   }
 
+  /** @internal The first half of `replace`, with all that can refuse it. */
+  reserve(expected: Expected, reservation: Reservation): void {
+    this.#refuseIfReserved()
+    this.check(expected) // [auth-commit-checks]
+    this.state = { ...(snapshot(this.state) as Stored<Own>), reservation }
+  }
+
+  /** @internal Takes the awaited keys, and gives them with their holders, which must give them up in the same transaction. */
+  takeKeys(): Reservation['awaited'] {
+    const { keys, awaited } = snapshot(this.state.reservation!)
+    Object.assign(this.state.reservation!, { keys: [...keys, ...awaited.map(([key]) => key)], awaited: [] })
+    return awaited
+  }
+
+  /** @internal */
+  giveUpKey(key: string): void {
+    const reservation = this.state.reservation!
+    Object.assign(reservation, { keys: reservation.keys.filter((each) => each !== key) })
+  }
+
+  /** @internal The second half of `replace`, or the end of a reservation whose commit has failed. */
+  settle(isCommitted: boolean): void {
+    const { reservation, ...present } = snapshot(this.state) as Stored<Own>
+    if (isCommitted && reservation!.next) this.#store(reservation!.next)
+    else if (isCommitted || present.incarnation === '') this.context.deleteSelf()
+    else this.state = present
+  }
+
   /** @internal Changes the present values, so that many requests can count in one record without a conflict. */
   patch(expected: Expected, patch: Patch): Stored {
+    this.#refuseIfReserved()
     this.check(expected)
     this.#patch([patch])
     return this.state
@@ -127,12 +185,14 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
 
   /** @internal A change that comes after its commit, so the record may no longer be as expected. */
   amend(expected: Expected, patches: readonly Patch[]): undefined {
+    this.#refuseIfReserved()
     if (this.#is(expected)) this.#patch(patches)
     else if (this.state.incarnation === '') this.context.deleteSelf()
   }
 
   /** @internal A deletion that may come late, or twice. Gives the incarnation that it has deleted. */
   discard(expected: Expected): string | undefined {
+    this.#refuseIfReserved()
     const isExpected = this.#is(expected)
     if (isExpected || this.state.incarnation === '') this.context.deleteSelf()
     return isExpected ? expected.incarnation : undefined
@@ -140,12 +200,18 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
 
   /** @internal Follows `onDelete` for the parents with these incarnations. Gives its own if that deletes it. */
   release(parents: readonly string[]): string | undefined {
+    this.#refuseIfReserved()
     const { incarnation, references } = this.state
     const lost = references.filter((each) => parents.includes(each.incarnation ?? ''))
     if (incarnation === '' || lost.some(({ onDelete }) => onDelete === 'cascade'))
       return this.discard({ incarnation }) || undefined
     this.#patch([{ set: Object.fromEntries(lost.map(({ field }) => [field, null])) }])
     return undefined
+  }
+
+  /** A request, a sweep and the alarm `expiry` all try again after a conflict. */
+  #refuseIfReserved(): void {
+    if (this.state.reservation) throw conflict() // [auth-reserved-cannot-fail]
   }
 
   /** A patch takes no unique value and no parent. It gives up those of the fields that it changes. */
@@ -168,7 +234,8 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
     return state.incarnation === incarnation && state.revision === revision && matches(state.fields, where)
   }
 
-  #store(next: Stored): void {
+  /** A draft may have read the record with the `reservation` of a commit that has since been aborted. */
+  #store({ reservation, ...next }: Stored): void {
     this.state = { ...next, fields: next.fields as Own, revision: this.state.revision + 1 }
     const { expiresAt } = next.fields
     const leftMs = next.expires && expiresAt instanceof Date ? expiresAt.getTime() - Date.now() : Number.NaN

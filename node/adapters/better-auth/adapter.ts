@@ -4,7 +4,8 @@
 // - [auth-no-false-sign-out] A response has no status of success if the adapter has failed to delete a session for it.
 
 import { randomUUID } from 'node:crypto'
-import type { BetterAuthOptions } from '@better-auth/core'
+import type { BetterAuthOptions, BetterAuthPlugin } from '@better-auth/core'
+import { createAuthMiddleware } from '@better-auth/core/api'
 import { tryGetCurrentAuthEndpointContext } from '@better-auth/core/context'
 import type { BetterAuthDBSchema } from '@better-auth/core/db'
 import {
@@ -14,6 +15,7 @@ import {
   type DBAdapter,
   type ModelTarget,
 } from '@better-auth/core/db/adapter'
+import { APIError } from '@better-auth/core/error'
 import { BadInputError, type MeshNode } from '../../index.ts'
 import { AuthRecord, AuthSequence, AuthUser, type Stored } from './actors.ts'
 import { type Fields, oneOf, type Patch, type Sorting, type Where } from './conditions.ts'
@@ -132,6 +134,23 @@ function rememberLogin(): () => void {
   }
 }
 
+/** The contexts of the requests for which a session could not be found or deleted. */
+const failedRequests = new WeakSet<object>()
+
+/**
+ * A plugin for Better Auth: `plugins: [strictSignOut()]`. If the session could not be deleted, `auth.api.signOut` then throws an
+ * `APIError` with the status 503. Without the plugin, only the status of a response tells, and the plain result says `success`.
+ */
+export function strictSignOut(): BetterAuthPlugin {
+  const handler = createAuthMiddleware(async () => {
+    throw new APIError('SERVICE_UNAVAILABLE', { message: 'The session may still be valid. Try again.' })
+  })
+  return {
+    id: 'actor-mesh-strict-sign-out',
+    hooks: { after: [{ matcher: ({ context }) => failedRequests.has(context), handler }] },
+  }
+}
+
 /** The ends of the latest operations of each request. */
 const latestOperations = new WeakMap<object, Promise<unknown>[]>()
 
@@ -146,7 +165,12 @@ function forRequest<Result>(model: Model, operation: () => Promise<Result>): Pro
   latestOperations.set(request, latest)
   const result = latest.length < RECORDS_AT_ONCE ? operation() : latest.shift()!.then(operation)
   // A sign-out only logs the error of a session that it could not find or delete, and would answer with 200.
-  latest.push(result.catch(() => model.name === 'session' && request.setStatus?.(503))) // [auth-no-false-sign-out]
+  const noteFailure = (): void => {
+    if (model.name !== 'session') return
+    request.setStatus?.(503) // [auth-no-false-sign-out]
+    failedRequests.add(request.context)
+  }
+  latest.push(result.catch(noteFailure))
   return result
 }
 

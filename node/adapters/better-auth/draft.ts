@@ -12,13 +12,23 @@
 // - [auth-commit-checks] A commit changes a record only if that is still as its draft relied on.
 // - [auth-no-orphans] A commit that adds a child locks its parent, and each record whose deletion would cascade to that.
 //   So a deleted record gets no further descendant, and a sweep finds those that came after the draft had looked.
+//   A commit with two phases checks those records after its reservations, which a sweep finds as well.
 
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { outside } from '../../api/running-call.ts'
 import { BadInputError, MeshError, type MeshNode, TakenError, type Transaction } from '../../index.ts'
 import { currentScope } from '../../kernel/call/scope.ts'
-import { AuthUser, CONFLICT, conflict, type Expected, type Stored, type StoredReference } from './actors.ts'
+import {
+  AuthUser,
+  CONFLICT,
+  conflict,
+  type Expected,
+  type Reservation,
+  type Stored,
+  type StoredReference,
+  uniqueKeysOf,
+} from './actors.ts'
 import {
   type Condition,
   equalTo,
@@ -34,10 +44,14 @@ import {
 } from './conditions.ts'
 import { actorName, type Model, type Reference } from './models.ts'
 import { chunksOf, count, find, namesWith, sorted, unknownChildren } from './queries.ts'
-import { AuthSweep, RECORDS_AT_ONCE, type Sweep, TAKE_OVER_MS } from './sweep.ts'
+import { AuthSweep, noWork, RECORDS_AT_ONCE, TAKE_OVER_MS, type Work } from './sweep.ts'
 
 /** A transaction may change 8 MiB of one actor. */
-const WRITES_PER_SWEEP = 4096
+const WRITES_PER_PART = 4096
+/** A commit that has to check more records than this takes two phases. */
+const LOCKS_AT_ONCE = 2 * RECORDS_AT_ONCE
+/** How often a sweep asks again for a record that another commit has reserved. */
+const RESERVED_POLL_MS = 100
 /** The rank of a write that follows from the deletion of a parent. */
 const CONSEQUENCE = Number.MAX_SAFE_INTEGER
 
@@ -54,11 +68,13 @@ interface Lock {
 }
 
 interface Write extends Lock {
+  /** Undefined for a creation. */
+  readonly before: Stored | undefined
   /** Undefined for a deletion. */
   readonly next: Stored | undefined
   /**
    * The number of records that its operation writes. If a draft is too large for one transaction, the writes with a high rank
-   * are left to a sweep. Rank 0 never is: such a write takes an ID or a unique value, or moves a record to another parent.
+   * are left to a sweep unchecked. Rank 0 never is: such a write takes an ID or a unique value, or moves a record to another parent.
    */
   readonly rank: number
   /** A sweep applies `patches`, or deletes the record, if that still meets `where`. */
@@ -77,6 +93,7 @@ interface Cause {
 type Children = Reference & { readonly condition: Condition }
 
 const keyOf = (model: Model, name: string): string => `${model.name}/${name}`
+const actorOf = (from: Source, { model, name }: Lock) => from.actor(model.type, name)
 const nameOf = (model: Model, { fields }: Stored): string => actorName(model, fields['id'])
 
 /** Finds the children that some records have by one reference. */
@@ -238,13 +255,14 @@ export class AuthDraft {
   #write(
     model: Model,
     record: Stored,
-    given: Omit<Write, 'model' | 'name' | 'isImplied'>,
+    given: Omit<Write, 'model' | 'name' | 'before' | 'isImplied'>,
     cause?: Cause,
   ): void {
     const name = nameOf(model, record)
     const reference = record.references.find(({ field }) => field === cause?.field)
     const isImplied = cause?.parents.has(reference?.incarnation ?? '') ?? false
-    const write = { ...given, model, name, isImplied, where: narrowed(given.where, record.fields) }
+    const before = given.expected.incarnation === '' ? undefined : record
+    const write = { ...given, model, name, before, isImplied, where: narrowed(given.where, record.fields) }
     const earlier = this.#writes.get(keyOf(model, name))
     this.#writes.set(keyOf(model, name), earlier ? merged(earlier, write) : write)
   }
@@ -318,35 +336,72 @@ export class AuthDraft {
   async commit(): Promise<boolean> {
     if (this.#writes.size === 0) return true
     const node = this.#node
-    const actor = (from: Source, { model, name }: Lock) => from.actor(model.type, name)
-    const writes = [...this.#writes.values()].sort((a, b) => a.rank - b.rank)
+    const { now, later } = this.#divide()
     const parents = [...this.#parents].filter(([key]) => !this.#writes.has(key)).map(([, lock]) => lock)
-    const isSmall = writes.length <= RECORDS_AT_ONCE
-    const { now = [], later = [] } = Object.groupBy(writes, ({ model, name, rank }, n) => {
-      const hasRoom = isSmall || (n < RECORDS_AT_ONCE && rank <= RECORDS_AT_ONCE)
-      return hasRoom || rank === 0 || this.#parents.has(keyOf(model, name)) ? 'now' : 'later'
-    })
+    const restricting = this.#removed.flatMap(({ children }) => children.filter(isRestricting))
     const isNow = new Set(now.map(({ model, name }) => keyOf(model, name)))
     const deletedParents = this.#removed.flatMap(({ model, records }) =>
       records.filter((record) => isNow.has(keyOf(model, nameOf(model, record)))),
     )
-    const sweeps = sweepsOf(later, deletedParents).map((sweep) => ({ name: randomUUID(), sweep }))
-    const apply = async (tx: Source): Promise<true> => {
-      await Promise.all(parents.map((lock) => actor(tx, lock).check(lock.expected))) // [auth-no-orphans]
-      await Promise.all(now.map((write) => actor(tx, write).replace(write.expected, write.next)))
-      await Promise.all(this.#removed.flatMap(({ children }) => children.map((each) => this.#restrict(each))))
-      await Promise.all(sweeps.map(({ name, sweep }) => tx.actor(AuthSweep, name).start(sweep)))
+    const [work, ...parts] = partsOf(later, deletedParents)
+    const sweep = randomUUID()
+
+    const inOnePhase = async (tx: Source): Promise<true> => {
+      await Promise.all(parents.map((lock) => actorOf(tx, lock).check(lock.expected))) // [auth-no-orphans]
+      await Promise.all(now.map((write) => actorOf(tx, write).replace(write.expected, write.next)))
+      await Promise.all(restricting.map((each) => this.#restrict(each)))
+      if (work) await tx.actor(AuthSweep, sweep).start(work)
       return true
     }
-    const isOneCall = now.length + parents.length + sweeps.length <= 1
-    if (!(await (isOneCall ? apply(node) : node.transaction(apply)).catch(falseIfBeaten))) return false
-    for (const { name } of sweeps) while (await node.actor(AuthSweep, name).step(TAKE_OVER_MS));
-    return true
+    const inTwoPhases = async (): Promise<true> => {
+      const whileOpen = (calls: (tx: Source) => Promise<void>[]) =>
+        node.transaction(async (tx) => {
+          await tx.actor(AuthSweep, sweep).renew()
+          await Promise.all(calls(tx))
+        })
+      for (const batch of chunksOf(reservationsOf(now, sweep), RECORDS_AT_ONCE))
+        await whileOpen((tx) => batch.map(([write, own]) => actorOf(tx, write).reserve(write.expected, own)))
+      for (const batch of chunksOf(parents, RECORDS_AT_ONCE))
+        await whileOpen((tx) => batch.map((lock) => actorOf(tx, lock).check(lock.expected))) // [auth-no-orphans]
+      for (const each of restricting) await this.#restrict(each)
+      for (const part of parts) await node.actor(AuthSweep, sweep).addPart(part)
+      await whileOpen((tx) => [tx.actor(AuthSweep, sweep).start(work ?? noWork())])
+      return true
+    }
+
+    const locks = now.length + parents.length
+    const hasManyQueries =
+      restricting.length > RECORDS_AT_ONCE || (restricting.length > 0 && this.#writes.size > WRITES_PER_PART)
+    if (locks > LOCKS_AT_ONCE || parts.length > 0 || hasManyQueries) {
+      const isCommitted = await keepingOpen(node, sweep, inTwoPhases).catch(falseIfBeaten)
+      await finish(node, sweep)
+      return isCommitted
+    }
+    const isOneCall = locks <= 1 && work === undefined
+    const isCommitted = await (isOneCall ? inOnePhase(node) : node.transaction(inOnePhase)).catch(
+      falseIfBeaten,
+    )
+    if (isCommitted && work) await finish(node, sweep)
+    return isCommitted
   }
 
-  /** Reads through the node, because the lock on the parent already keeps new children away [auth-no-orphans]. */
+  /** The commit checks the writes in `now`, and can fail for them. It leaves those in `later` to a sweep. */
+  #divide(): { now: Write[]; later: Write[] } {
+    const writes = [...this.#writes.values()].sort((a, b) => a.rank - b.rank)
+    if (writes.length <= RECORDS_AT_ONCE) return { now: writes, later: [] }
+    const taken = new Set(writes.flatMap(({ rank, next }) => (rank === 0 ? uniqueKeysOf(next) : [])))
+    const { now = [], later = [] } = Object.groupBy(writes, ({ model, name, rank, before, next }, n) => {
+      const hasRoom = n < RECORDS_AT_ONCE && rank <= RECORDS_AT_ONCE
+      // Plugins use an update of one record as a lock, so it must not be skipped.
+      const isRefusable = rank === 0 || (rank === 1 && next !== undefined)
+      const givesUpKey = taken.size > 0 && uniqueKeysOf(before).some((key) => taken.has(key))
+      return hasRoom || isRefusable || givesUpKey || this.#parents.has(keyOf(model, name)) ? 'now' : 'later'
+    })
+    return { now, later }
+  }
+
+  /** Reads through the node, because the parent's lock or reservation already keeps new children away [auth-no-orphans]. */
   async #restrict(children: Children): Promise<void> {
-    if (!isRestricting(children)) return
     for await (const name of namesWith(this.#node, children.child, children.condition))
       if (!this.#writes.has(keyOf(children.child, name))) throw conflict() // [auth-no-orphans]
   }
@@ -364,9 +419,40 @@ function merged(earlier: Write, write: Write): Write {
   }
 }
 
-function sweepsOf(later: readonly Write[], deletedParents: readonly Stored[]): Sweep[] {
+/** Opens a commit with two phases, and keeps its sweep from aborting it while `commit` runs. */
+async function keepingOpen(node: MeshNode, name: string, commit: () => Promise<true>): Promise<true> {
+  const sweep = node.actor(AuthSweep, name)
+  await sweep.open()
+  // If a renewal is missed, the commit itself finds out.
+  const renewals = setInterval(() => sweep.renew().catch(() => {}), TAKE_OVER_MS)
+  return commit().finally(() => clearInterval(renewals))
+}
+
+async function finish(node: MeshNode, sweep: string): Promise<void> {
+  const waitIfReserved = (error: unknown) => falseIfBeaten(error) || sleep(RESERVED_POLL_MS, true)
+  while (await node.actor(AuthSweep, sweep).step(TAKE_OVER_MS).catch(waitIfReserved));
+}
+
+/** A key that moves between two records of the commit stays with the first until the commit, so an abort cannot lose it. */
+function reservationsOf(writes: readonly Write[], sweep: string): [Write, Reservation][] {
+  const holders = new Map(
+    writes.flatMap(({ name, before }) => uniqueKeysOf(before).map((key) => [key, name])),
+  )
+  return writes.map((write, position) => {
+    const present = uniqueKeysOf(write.before)
+    const added = uniqueKeysOf(write.next).filter((key) => !present.includes(key))
+    const keys = [...present, ...added.filter((key) => !holders.has(key))]
+    const awaited = added.filter((key) => holders.has(key)).map((key) => [key, holders.get(key)!] as const)
+    return [write, { sweep, position, next: write.next, keys, awaited }]
+  })
+}
+
+function partsOf(later: readonly Write[], deletedParents: readonly Stored[]): Work[] {
   const listed = later.filter(({ isImplied }) => !isImplied)
-  const sweeps = chunksOf(listed, WRITES_PER_SWEEP).map((chunk): Sweep => {
+  const incarnations = deletedParents.map(({ incarnation }) => incarnation)
+  const [lists, parents] = [chunksOf(listed, WRITES_PER_PART), chunksOf(incarnations, WRITES_PER_PART)]
+  return Array.from({ length: Math.max(lists.length, parents.length) }, (_, n) => {
+    const chunk = lists[n] ?? []
     const patches = [...new Set(chunk.flatMap((write) => write.patches))]
     const writes = chunk.map((write) => ({
       isUser: write.model.type === AuthUser,
@@ -374,8 +460,6 @@ function sweepsOf(later: readonly Write[], deletedParents: readonly Stored[]): S
       expected: { incarnation: write.expected.incarnation, where: write.where },
       patches: write.next && write.patches.map((patch) => patches.indexOf(patch)),
     }))
-    return { writes, patches, parents: [] }
+    return { writes, patches, parents: parents[n] ?? [] }
   })
-  const parents = deletedParents.map(({ incarnation }) => incarnation)
-  return parents.length > 0 ? [...sweeps, { writes: [], patches: [], parents }] : sweeps
 }
