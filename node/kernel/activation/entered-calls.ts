@@ -32,7 +32,6 @@ import { causeOf } from '../task-queue/failed-work.ts'
 import { FINISH_MS, Finisher, type Receive } from '../task-queue/finisher.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { errorIdOf, isFromTaskQueue, isSend } from './callers.ts'
-import { mayGrow } from './full-disk.ts'
 import type { Job } from './jobs.ts'
 import { errorKeyOf, expiryOf } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
@@ -115,12 +114,7 @@ export class EnteredCalls {
     const takeover = this.#takeover(entry)
     const gate = async (): Promise<void> => {
       if (!goesOn()) return
-      const { quota } = services.mesh
-      if (job.fullDisk !== undefined && !mayGrow(job.fullDisk.permit) && quota.isFull) {
-        job.fullDisk.permit = 'wait' // The entry would be new data, and a promise to finish.
-        throw quota.error()
-      }
-      if (job.fullDisk !== undefined) job.fullDisk.permit = 'finish'
+      job.fullDisk?.enter()
       job.isEntered = true // [enqueued-call-finishes]
       job.deadline = Math.max(job.deadline, deadline)
       const changes = [this.#entry(frame, n, seed()), ...takeover]

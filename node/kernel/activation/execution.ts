@@ -14,7 +14,7 @@
 // it would get a record too: call/repeat-rules.ts says what each kind of call leaves behind.
 //
 // A read takes `#read`, and gets its state from the output gate. Between a method and its record, two things can still refuse
-// a change: the type's indexes (`#checked`), and a full disk (`#fits`). Most methods are synchronous, and should not pay for
+// a change: the type's indexes (`#checked`), and a full disk (full-disk.ts). Most methods are synchronous, and should not pay for
 // a promise. So the functions here return `Later`, which is a promise only if there is something to wait for.
 //
 // - [first-success-creates] An actor exists from the record of its first call that returns. If that call throws, the
@@ -29,12 +29,12 @@ import type {
   TaskQueue,
   TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
-import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
-import { type MethodRan, methodRan } from '../../api/channels.ts'
+import { typeOfActor } from '../../../mesh/ids.ts'
+import { methodRan } from '../../api/channels.ts'
 import { BadInputError, CallTimeoutError } from '../../api/errors.ts'
 import { checkChange } from '../../modules/queries/index-checks.ts'
 import { keepEntries } from '../../modules/queries/kept-entries.ts'
-import { type RunSpan, tracing } from '../../ports/tracing.ts'
+import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import { dropped } from '../call/call-errors.ts'
 import { seedOf } from '../call/keys.ts'
@@ -66,11 +66,11 @@ import { argumentsFor, needsConversion } from '../type/stored-work.ts'
 import { type AnsweredCalls, payloadOf, rememberedBytes } from './answered-calls.ts'
 import { isFromTaskQueue, isSend, kindOf } from './callers.ts'
 import type { Ending } from './entered-calls.ts'
-import { diskFullAnswer, growthBy, mayGrow, permitFor, RECORD_BYTES, shrinks } from './full-disk.ts'
+import { FreedSpace, FullDiskWrite } from './full-disk.ts'
 import { convertFor, heldAnswer } from './held-work.ts'
 import { type Hook, type HookChange, type HookControl, runHook } from './hooks.ts'
 import { isComputation, type Job } from './jobs.ts'
-import { errorType, type Failure, publishRun } from './measured.ts'
+import { RunMeter } from './measured.ts'
 import { type Gate, once } from './output-gate.ts'
 import { blamedFor, isJob } from './poison-checks.ts'
 import { type ProgressParts, resume, saveProgress } from './progress.ts'
@@ -121,8 +121,6 @@ function withoutResult(ran: Outcome | Promise<Outcome>): Outcome | Promise<Outco
   return 'result' in ran ? { ...ran, result: NOTHING } : ran
 }
 
-const failureOf = (outcome: Outcome): Failure | undefined => ('error' in outcome ? outcome.error : undefined)
-
 export interface ExecutionInit extends ProgressParts {
   /** True once this object is given up. Methods that still run have no effect. */
   readonly isOver: () => boolean
@@ -148,14 +146,6 @@ export interface Joined {
   readonly scope: Partial<CallScopeInit>
 }
 
-/** Cached labels for metrics. Listeners compare them, which is fastest for identical string instances. */
-const measuredOf = ({ entry, info, services }: ExecutionInit) => ({
-  peer: services.mesh.self,
-  type: info.name,
-  name: nameOfActor(entry.key),
-  clock: services.clock,
-})
-
 export class Execution {
   readonly #init: ExecutionInit
   #running = 0
@@ -163,10 +153,10 @@ export class Execution {
   #spoiled = false
   /** The methods that have given a large answer. Made on demand. */
   #largeMethods: Set<string> | undefined
-  /** By how much the state has shrunk while space was short. */
-  #freedBytes = 0
+  /** Made once space is short. */
+  #freed: FreedSpace | undefined
   /** Made on demand. */
-  #measured: ReturnType<typeof measuredOf> | undefined
+  #meter: RunMeter | undefined
 
   constructor(init: ExecutionInit) {
     this.#init = init
@@ -335,14 +325,14 @@ export class Execution {
 
   /** Gives stored work the arguments for this class. False if the work has to wait for another release. */
   #convert(job: Job): boolean {
-    const { info, entry, services, gate, log } = this.#init
+    const { info, entry, services } = this.#init
     const { frame } = job
     try {
       const args = convertFor(services, entry, frame, () => argumentsFor(info, frame, services.makeRef))
       job.frame = { ...frame, args, version: undefined }
       return true
     } catch (error) {
-      this.#answer(job, heldAnswer(frame, error), once(gate.confirmed(log.sequence)))
+      this.#refuse(job, heldAnswer(frame, error))
       return false
     }
   }
@@ -447,7 +437,14 @@ export class Execution {
 
   #write(job: Job): Later {
     const { info, log, taskQueue, gate, services, transact } = this.#init
-    if (services.mesh.quota.isFull && !this.#mayBeginOnFullDisk(job)) return void this.#refuseForSpace(job)
+    if (services.mesh.quota.isFull) {
+      job.fullDisk = new FullDiskWrite(
+        job.frame,
+        services.mesh.quota,
+        this.#hasEntered(job) || !hasCaller(job),
+      )
+      if (!job.fullDisk.mayBegin) return void this.#refuse(job, job.fullDisk.refusal)
+    }
     // A call that has entered under an earlier release is half done, and has to be finished as it began.
     if (info.transactions.has(job.frame.method) && !this.#hasEntered(job)) {
       job.fullDisk = undefined // Each participant judges its own change.
@@ -466,11 +463,11 @@ export class Execution {
     tasks: readonly TaskQueueChange[],
     did?: string,
   ): void {
-    const { isOver, gate } = this.#init
+    const { isOver, gate, log, services } = this.#init
     if (isOver()) return
-    if (job.fullDisk !== undefined && !this.#fits(job, outcome, tasks)) {
+    if (job.fullDisk?.fits(job.frame, outcome, tasks, log.state, services.makeRef) === false) {
       this.spoil()
-      return this.#refuseForSpace(job)
+      return this.#refuse(job, job.fullDisk.refusal)
     }
     if ('error' in outcome) {
       this.#threw(job, outcome.error, base, once(gate.unchanged(job.frame, base)))
@@ -487,7 +484,7 @@ export class Execution {
       this.#hasEntered(job) ||
       // Its ID may stand for an effect outside, which a rerun with other arguments would double [ambiguous-rerun-fails].
       (kind !== 'plain' && kind !== 'patient' && hasUsedId) ||
-      this.#init.log.absence === 'provisional'
+      log.absence === 'provisional'
     )
       return this.#commit(job, outcome, tasks, did)
     const passed = left ? gate.confirmed(base) : gate.unchanged(job.frame, base)
@@ -521,35 +518,10 @@ export class Execution {
     }
   }
 
-  #mayBeginOnFullDisk(job: Job): boolean {
-    const { quota } = this.#init.services.mesh
-    const permit = this.#hasEntered(job) || !hasCaller(job) ? 'any' : permitFor(job.frame, quota)
-    job.fullDisk = { permit, refusal: diskFullAnswer(quota) }
-    return permit !== 'wait'
-  }
-
-  /** Whether the outcome of a write that has begun on a full disk may stand (full-disk.ts). */
-  #fits({ fullDisk, frame }: Job, outcome: Outcome, tasks: readonly TaskQueueChange[]): boolean {
-    const { log, services } = this.#init
-    const { quota } = services.mesh
-    const { permit } = fullDisk!
-    if (permit === 'wait') return false
-    if ('error' in outcome || !quota.isFull) return true
-    const { patches, left } = outcome
-    if (permit === 'finish')
-      quota.spendAllowance(RECORD_BYTES + Math.max(frame.args.length, patches?.length ?? 0))
-    if (mayGrow(permit)) return true
-    if (patches === undefined && tasks.length === 0) return !(frame.key && quota.isExhausted) // A key stores its answer.
-    if (left && quota.hadBegun(frame.seed.at) && permit === 'shrink') return true // Its calls may have changed others.
-    if (permit === 'no change') return false
-    if (tasks.some(([kind]) => kind === 'deleted')) return true
-    return !quota.isExhausted && shrinks(log.state, patches, tasks, services.makeRef) // [full-disk-refuses-growth]
-  }
-
   /** Unlike an error, a refusal leaves nothing in the actor that would have to be written. */
-  #refuseForSpace(job: Job): void {
+  #refuse(job: Job, refusal: Answer): void {
     const { gate, log } = this.#init
-    this.#answer(job, job.fullDisk!.refusal, once(gate.confirmed(log.sequence)))
+    this.#answer(job, refusal, once(gate.confirmed(log.sequence)))
   }
 
   #resolveWorkflow(job: Job): void {
@@ -658,9 +630,8 @@ export class Execution {
       taskQueue && !joined && info.indexes.length > 0 ? () => this.#checked(job, run(), taskQueue) : run
     const outcome = this.#busy(checked, job, kind === 'write')
     if (!methodRan.hasSubscribers && span === undefined) return outcome
-    if (outcome instanceof Promise) return this.#measureLater(job, since, span, outcome)
-    this.#measure(job, since, span, failureOf(outcome))
-    return outcome
+    this.#meter ??= new RunMeter(this.#init)
+    return this.#meter.measure(job, since, span, outcome)
   }
 
   #allowCheckpoints(job: Job, scope: CallScopeInit, draft: TaskQueueDraft, goesOn: () => boolean): void {
@@ -689,40 +660,6 @@ export class Execution {
     const error = dropped(entry.key, job.frame.method, GRACE_MS)
     services.warn(entry, 'a method did not end when it was aborted', error)
     return { error: toFrame(error) }
-  }
-
-  async #measureLater(
-    job: Job,
-    since: number,
-    span: RunSpan | undefined,
-    outcome: Promise<Outcome>,
-  ): Promise<Outcome> {
-    try {
-      const done = await outcome
-      this.#measure(job, since, span, failureOf(done))
-      return done
-    } catch (error) {
-      if (error instanceof RunAgain) span?.end(undefined)
-      else this.#measure(job, since, span, 'INTERRUPTED')
-      throw error
-    }
-  }
-
-  /** A method has returned: ends its span, and publishes its run. */
-  #measure({ frame, alarm, arrivedAt }: Job, since: number, span?: RunSpan, error?: Failure): void {
-    span?.end(error && errorType(error))
-    this.#measured ??= measuredOf(this.#init)
-    const { peer, type, name, clock } = this.#measured
-    const run: MethodRan = {
-      peer,
-      type,
-      name,
-      method: frame.method,
-      by: alarm === undefined ? 'call' : 'alarm',
-      waitedMs: since - arrivedAt,
-      durationMs: clock.now() - since,
-    }
-    publishRun(run, error)
   }
 
   /** Counts the work as running until it has returned. */
@@ -799,7 +736,7 @@ export class Execution {
     executor.notify(false)
     const record = log.sequence
     const opening = deferred ? gate.defer(relaxed) : gate.written(record)
-    if (this.#freedBytes > 0) this.#freeRemoved()
+    this.#freed?.reclaim(log)
     this.#answer(job, { kind: 'result', result }, opening)
     if (key === undefined) return
     // Repeats that have waited share the answer [repeats-share-answer].
@@ -807,20 +744,14 @@ export class Execution {
       this.#answer(repeat, { kind: 'result', result }, gate.written(record))
   }
 
-  /** What a patch has removed stays in the last snapshot, and becomes garbage only with the next one. */
-  #freeRemoved(): void {
-    const { log } = this.#init
-    if (this.#freedBytes < log.bytes / 3 || log.absence !== undefined) return
-    this.#freedBytes = 0
-    log.writeSnapshot().catch(() => {}) // The actor has ended here.
-  }
-
   #record(changes: readonly TaskQueueChange[], patches: Uint8Array | undefined, commit: () => void): void {
     const { taskQueue, executor, log, entry, services } = this.#init
     const observers = services.observers.of(entry.key)
     if (patches !== undefined) for (const observer of observers) observer.patching?.(log.copy.state, patches)
-    if (services.mesh.quota.isShort)
-      this.#freedBytes = Math.max(0, this.#freedBytes - growthBy(log.state, patches, services.makeRef))
+    if (services.mesh.quota.isShort) {
+      this.#freed ??= new FreedSpace()
+      this.#freed.count(log.state, patches, services.makeRef)
+    }
     taskQueue.record(changes, commit)
     if (patches !== undefined) keepEntries(log, patches)
     if (patches !== undefined) executor.changed(versionOf(log), patches)

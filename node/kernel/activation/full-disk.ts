@@ -9,6 +9,7 @@
 // - [promised-work-awaits-room] A send, an alarm or a step does not begin, and uses up no attempt. If it ran and were
 //   discarded, it would repeat its outside effects for as long as the disk is full.
 
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { decodePatch, encode } from '../../../checkpoint/records/codec.ts'
 import { growthOf } from '../../../checkpoint/records/growth.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -16,16 +17,17 @@ import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { typeOfActor } from '../../../mesh/ids.ts'
 import type { Quota } from '../../driver/quota.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
+import type { Outcome } from '../execute/executor.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import { isBookkeeping } from '../type/reserved.ts'
 import { isSend } from './callers.ts'
 
 /** `finish`: any change, which counts against the allowance. `wait`: it must not run. */
-export type Permit = 'any' | 'finish' | 'shrink' | 'no change' | 'wait'
+type Permit = 'any' | 'finish' | 'shrink' | 'no change' | 'wait'
 
 /** About what a record takes besides its patch. */
-export const RECORD_BYTES = 256
+const RECORD_BYTES = 256
 
 export function permitFor(frame: CallFrame, quota: Quota): Permit {
   if (!quota.isFull) return 'any'
@@ -49,6 +51,71 @@ export const diskFullAnswer = (quota: Quota): Answer => ({
   isPostponed: true,
 })
 
+/** A write that got its turn while a disk was full. */
+export class FullDiskWrite {
+  readonly refusal: Answer
+  readonly #quota: Quota
+  #permit: Permit
+
+  /** `mustFinish`: the call has entered the task queue, or comes from there. */
+  constructor(frame: CallFrame, quota: Quota, mustFinish: boolean) {
+    this.refusal = diskFullAnswer(quota)
+    this.#quota = quota
+    this.#permit = mustFinish ? 'any' : permitFor(frame, quota)
+  }
+
+  get mayBegin(): boolean {
+    return this.#permit !== 'wait'
+  }
+
+  /** The call is about to enter the task queue. That entry is new data, and a promise to finish. Throws DiskFullError. */
+  enter(): void {
+    const isRefused = !mayGrow(this.#permit) && this.#quota.isFull
+    this.#permit = isRefused ? 'wait' : 'finish'
+    if (isRefused) throw this.#quota.error()
+  }
+
+  /** Whether the method's outcome may stand. `state` is the one before the change. */
+  fits(
+    frame: CallFrame,
+    outcome: Outcome,
+    tasks: readonly TaskQueueChange[],
+    state: object,
+    makeRef: MakeRef,
+  ): boolean {
+    const [permit, quota] = [this.#permit, this.#quota]
+    if (permit === 'wait') return false
+    if ('error' in outcome || !quota.isFull) return true
+    const { patches, left } = outcome
+    if (permit === 'finish')
+      quota.spendAllowance(RECORD_BYTES + Math.max(frame.args.length, patches?.length ?? 0))
+    if (mayGrow(permit)) return true
+    if (patches === undefined && tasks.length === 0) return !(frame.key && quota.isExhausted) // A key stores its answer.
+    if (left && quota.hadBegun(frame.seed.at) && permit === 'shrink') return true // Its calls may have changed others.
+    if (permit === 'no change') return false
+    if (tasks.some(([kind]) => kind === 'deleted')) return true
+    return !quota.isExhausted && shrinks(state, patches, tasks, makeRef) // [full-disk-refuses-growth]
+  }
+}
+
+/** What a patch has removed stays in the last snapshot, and becomes garbage only with the next one. */
+export class FreedSpace {
+  /** By how much the state has shrunk while space was short. */
+  #bytes = 0
+
+  /** Call it before the patches are applied to `state`. */
+  count(state: object, patches: Uint8Array | undefined, makeRef: MakeRef): void {
+    this.#bytes = Math.max(0, this.#bytes - growthBy(state, patches, makeRef))
+  }
+
+  /** Writes a snapshot once that would free a third of the actor's size. */
+  reclaim(log: ActorLog): void {
+    if (this.#bytes === 0 || this.#bytes < log.bytes / 3 || log.absence !== undefined) return
+    this.#bytes = 0
+    log.writeSnapshot().catch(() => {}) // The actor has ended here.
+  }
+}
+
 /** Whether a change leaves less of the actor than before. */
 export function shrinks(
   state: object,
@@ -60,7 +127,7 @@ export function shrinks(
   return growth.reduce((sum, bytes) => sum + bytes, growthBy(state, patches, makeRef)) < 0
 }
 
-export function growthBy(state: object, patches: Uint8Array | undefined, makeRef: MakeRef): number {
+function growthBy(state: object, patches: Uint8Array | undefined, makeRef: MakeRef): number {
   const patch = patches && decodePatch(patches, makeRef)
   return patch ? growthOf(state, patch) : 0
 }

@@ -33,7 +33,7 @@ import { compareAges } from '../messages/transaction-frames.ts'
 import { type Activity, type Lock, type RunDetails, type Running, waitingOf } from './activity.ts'
 import { overloadedAnswer } from './backlog.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
-import type { Permit } from './full-disk.ts'
+import type { FullDiskWrite } from './full-disk.ts'
 import { Mailbox } from './mailbox.ts'
 import type { EndPoisonCheck } from './poison-checks.ts'
 import type { EndClaim, HostServices } from './services.ts'
@@ -104,7 +104,7 @@ export interface Job {
   /** It is a transaction between two attempts. */
   isRetrying?: boolean
   /** Set if it has begun while a disk was full. */
-  fullDisk?: { permit: Permit; readonly refusal: Answer } | undefined
+  fullDisk?: FullDiskWrite | undefined
 }
 
 /** Sends the answer to every waiting attempt. */

@@ -3,14 +3,19 @@
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { type MethodRan, methodRan } from '../../api/channels.ts'
 import type { ActorName } from '../../api/status.ts'
+import type { Clock } from '../../ports/ports.ts'
+import type { RunSpan } from '../../ports/tracing.ts'
+import { type Outcome, RunAgain } from '../execute/executor.ts'
 import { typeOfFrame } from '../messages/error-type.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
+import type { Job } from './jobs.ts'
+import type { ActorParts } from './live-actor-init.ts'
 
 type ActorHere = ActorName & { readonly peer: string }
 
 /** How a method failed: it threw, or its executor was lost. */
-export type Failure = ErrorFrame | 'INTERRUPTED'
+type Failure = ErrorFrame | 'INTERRUPTED'
 
 /** An actor that is hosted here. */
 export const actorHere = ({ key }: ActorEntry, peer: string): ActorHere => ({
@@ -18,6 +23,56 @@ export const actorHere = ({ key }: ActorEntry, peer: string): ActorHere => ({
   type: typeOfActor(key),
   name: nameOfActor(key),
 })
+
+const failureOf = (outcome: Outcome): Failure | undefined => ('error' in outcome ? outcome.error : undefined)
+
+/** Measures the calls and alarms of one live actor. */
+export class RunMeter {
+  /** Listeners compare these labels, which is fastest for identical string instances. */
+  readonly #labels: ActorHere
+  readonly #clock: Clock
+
+  constructor({ entry, info, services }: ActorParts) {
+    this.#labels = { ...actorHere(entry, services.mesh.self), type: info.name }
+    this.#clock = services.clock
+  }
+
+  /** Passes the method's outcome on, after ending its span and publishing its run. `since`: when the method began. */
+  measure(
+    job: Job,
+    since: number,
+    span: RunSpan | undefined,
+    outcome: Outcome | Promise<Outcome>,
+  ): Outcome | Promise<Outcome> {
+    if (!(outcome instanceof Promise)) {
+      this.#publish(job, since, span, failureOf(outcome))
+      return outcome
+    }
+    return outcome.then(
+      (done) => this.measure(job, since, span, done),
+      (error: unknown) => {
+        if (error instanceof RunAgain) span?.end(undefined)
+        else this.#publish(job, since, span, 'INTERRUPTED')
+        throw error
+      },
+    )
+  }
+
+  #publish({ frame, alarm, arrivedAt }: Job, since: number, span?: RunSpan, error?: Failure): void {
+    span?.end(error && errorType(error))
+    const { peer, type, name } = this.#labels
+    const run: MethodRan = {
+      peer,
+      type,
+      name,
+      method: frame.method,
+      by: alarm === undefined ? 'call' : 'alarm',
+      waitedMs: since - arrivedAt,
+      durationMs: this.#clock.now() - since,
+    }
+    publishRun(run, error)
+  }
+}
 
 export function publishRun(run: MethodRan, error: Failure | undefined): void {
   // A conflict between transactions is no fault of the method, and must raise no alert.
