@@ -7,6 +7,7 @@ import { Eraser } from './modules/erasure/eraser.ts'
 import { DeclaredJobs, type JobsOptions } from './modules/jobs/declared-jobs.ts'
 import { keyValueStore } from './modules/kv/module.ts'
 import { Past, type PastOptions } from './modules/past/past.ts'
+import { declaredIndexes } from './modules/queries/indexes.ts'
 import { Queries, type QueriesOptions } from './modules/queries/queries.ts'
 import { RecheckLog } from './modules/rechecks/recheck-log.ts'
 import { Watches } from './modules/watches/watches.ts'
@@ -33,7 +34,7 @@ export class Runtime extends Kernel {
   readonly eraser: Eraser
 
   constructor(init: RuntimeInit) {
-    super(init)
+    super(init, [declaredIndexes])
     this.past = this.add(new Past(this, init))
     this.watches = this.add(new Watches(this))
     this.queries = this.add(new Queries(this, this.past, this.watches, init))

@@ -192,6 +192,8 @@ export class ActorLog implements RecordSource {
   keys: KeyTable | undefined
   /** Set when the actor is passivated, and cleared when it wakes or changes [record-says-when-due]. */
   wakeAt: number | undefined
+  /** The memory of what others cache for as long as this log lives. It counts in the actor's weight. */
+  cachedBytes = 0
   #endedAt: number | undefined
   #absence: Absence | undefined
   #existenceChanged = 0

@@ -176,20 +176,9 @@ export interface PreparedEntry {
   readonly tasks: readonly TaskQueueChange[]
   /** For the history. */
   readonly method: string
-  /** Undefined if the change moves no row of any index. */
-  readonly moves?: RowMoves | undefined
+  /** The rows that the change moves, if any, as the module that keeps those rows has encoded them. */
+  readonly moves?: Uint8Array | undefined
 }
-
-/** The sortable keys whose rows a change of one actor moves in one index. `updated`: only the value changes. */
-export type IndexMoves = readonly [
-  index: string,
-  definition: string,
-  addedOrRemoved: readonly string[],
-  updated: readonly string[],
-]
-
-/** In an index that is not listed with its definition, any row of the actor may move. */
-export type RowMoves = readonly IndexMoves[]
 
 /** A transaction that this actor has committed, and that its other participants may not have applied yet. */
 export interface Decision {
@@ -380,14 +369,13 @@ const progress = object<Progress>({
   isReplaced: optional(oneOf(true)),
 })
 const decision = [count, name, list(name), count]
-export const rowMoves = list(tuple<IndexMoves>(name, name, list(name), list(name)))
 const prepared = object<PreparedEntry>({
   attempt: name,
   primary: text<ActorKey>(),
   patches: optional(bytes),
   tasks: list((value) => taskQueueChange(value)),
   method: name,
-  moves: optional(rowMoves),
+  moves: optional(bytes),
 })
 export const taskQueueData = tuple<TaskQueueData>(
   number,

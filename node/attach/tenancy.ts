@@ -25,6 +25,7 @@ import { ActorTypes } from '../kernel/type/known-types.ts'
 import { RECHECKS_TYPE } from '../kernel/type/reserved.ts'
 import { checkConsumers } from '../modules/consumers/declaration.ts'
 import { checkJobs } from '../modules/jobs/declared-jobs.ts'
+import { declaredIndexes } from '../modules/queries/indexes.ts'
 import { RecheckLog } from '../modules/rechecks/recheck-log.ts'
 import { decodeInvite } from '../net/transport/index.ts'
 import { handOver } from '../ops/control/hand-over.ts'
@@ -95,7 +96,7 @@ export class Tenancy {
   /** Throws BadInputError. */
   constructor(options: NodeOptions, init: TenancyInit) {
     this.checked = readOptions(options)
-    this.types = new ActorTypes(options.actors ?? {}, [RecheckLog])
+    this.types = new ActorTypes(options.actors ?? {}, [declaredIndexes], [RecheckLog])
     // Otherwise a broken release would attach, and fail only when the working one has gone.
     checkJobs(options.jobs ?? {}, this.types)
     checkConsumers(options.consumers ?? {}, this.types)

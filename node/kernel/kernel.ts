@@ -27,6 +27,7 @@ import { pollUntil, sleep } from '../ports/timing.ts'
 import type { Saved } from './activation/activation-log.ts'
 import type { Activity } from './activation/activity.ts'
 import { Culprits } from './activation/culprits.ts'
+import type { Guard } from './activation/guards.ts'
 import { DeadLetters, deadLetterStoreOn } from './admin/dead-letters.ts'
 import { Directory } from './admin/directory.ts'
 import { importActor } from './admin/import.ts'
@@ -59,10 +60,10 @@ import { serveRestores } from './storage/read/journal-service.ts'
 import { RecordCache } from './storage/read/record-cache.ts'
 import type { HoldAlarm } from './task-queue/services.ts'
 import { AppTransactions, Receipt } from './transaction/app-transactions.ts'
-import type { CoordinatorInit } from './transaction/coordinator.ts'
 import { Coordinator } from './transaction/coordinator.ts'
-import { ActorTypes } from './type/known-types.ts'
+import { ActorTypes, type Declaration } from './type/known-types.ts'
 import { CREATE, DELETE, isBuiltIn, LOCK, RESTART, refuseReserved } from './type/reserved.ts'
+import type { TypeInfo } from './type/type-info.ts'
 
 /** The hooks of a test mesh, which moves its clock only while the test waits for the mesh. */
 export interface KernelHarness {
@@ -112,9 +113,10 @@ export class Kernel {
   readonly services: Services | undefined
   readonly provided: Provided = { ...NOT_PROVIDED }
   readonly unhooked = {} as { inputs: () => HostingInit['inputs'] } & {
-    -readonly [Name in 'indexing' | 'reportUse']: HostingInit[Name]
-  } & { validateRanges: CoordinatorInit['validateRanges'] }
+    -readonly [Name in 'reportUse']: HostingInit[Name]
+  }
   readonly #modules: Module[] = []
+  readonly #guards = new WeakMap<TypeInfo, readonly Guard[]>()
   readonly #mesh: MeshHandle
   readonly #clock: Clock
   readonly #types: ActorTypes
@@ -132,7 +134,8 @@ export class Kernel {
   #closed = false
   #isLeaving = false
 
-  constructor(init: KernelInit) {
+  /** `declarations`: those of the modules. A class is checked before the kernel makes any of its parts. */
+  constructor(init: KernelInit, declarations: readonly Declaration[] = []) {
     const { mesh, store, logger = silent, events = {}, heapUsed = () => 0 } = init
     const clock: Clock = {
       now: () => init.clock.now(),
@@ -149,7 +152,12 @@ export class Kernel {
     const pause = init.pause ?? (() => sleep(clock, 0))
     this.#harness = init.harness
     this.culprits = new Culprits(mesh, clock)
-    this.#types = new ActorTypes(init.types, [Receipt, deadLetterStoreOn({ mesh, clock })], init.harness)
+    this.#types = new ActorTypes(
+      init.types,
+      declarations,
+      [Receipt, deadLetterStoreOn({ mesh, clock })],
+      init.harness,
+    )
     const cache = new BlockCache(limits.cacheBytes)
     const inventories = new Inventories({
       mesh,
@@ -204,7 +212,7 @@ export class Kernel {
       client: this.#client,
       target: (key) => this.target(typeOfActor(key), nameOfActor(key)),
       waits: this.#waits,
-      validateRanges: (...ranges) => this.unhooked.validateRanges(...ranges),
+      validateRanges: (...read) => this.provided.ranges?.validate(...read) ?? Promise.resolve(false),
     })
     const { provided } = this
     this.transactions = new AppTransactions(this.#coordinator, {
@@ -512,6 +520,14 @@ export class Kernel {
   readonly #waits = (actor: ActorKey): Waits =>
     new Waits(actor, this.#mesh.boot, ++this.#runs, this.#clock, this.#lookForCycle)
 
+  readonly #guardsOf = (info: TypeInfo): readonly Guard[] => {
+    const known = this.#guards.get(info)
+    if (known !== undefined) return known
+    const guards = this.#modules.flatMap((module) => module.guardOf?.(info) ?? [])
+    this.#guards.set(info, guards)
+    return guards
+  }
+
   readonly #lookForCycle = (waits: Waits): void => this.#cycles.look(waits)
 
   targetOf({ type, name, init }: Referent): Target {
@@ -568,6 +584,8 @@ export class Kernel {
       ...this.unhooked,
       inputs: this.unhooked.inputs(),
       modules: this.#modules,
+      guardsOf: this.#guardsOf,
+      ranges: this.provided.ranges,
       culprits: this.culprits,
       holdAlarm: this.#harness?.holdAlarm,
       onChange: this.#harness?.onChange,

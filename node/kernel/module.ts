@@ -18,6 +18,7 @@ import type { Target } from './call/target.ts'
 import type { Reachable } from './execute/context.ts'
 import type { Executor, ExecutorInit } from './execute/executor.ts'
 import type { HostedModule } from './host/host.ts'
+import type { Ranges } from './transaction/ranges.ts'
 import type { TypeInfo } from './type/type-info.ts'
 
 /** A module lasts as long as its peer runs. The kernel calls the hooks of all modules in the order of their list. */
@@ -53,6 +54,8 @@ export interface Provided extends Omit<Reachable, 'actor' | 'services'> {
   ): Watch<unknown>
   presence(target: Target, value: unknown, options: CallOptions, identity?: PresenceIdentity): Presence
   history(target: Target, options: HistoryOptions | undefined): Promise<ActorHistory>
+  /** What a transaction needs to read an index. */
+  readonly ranges?: Ranges
   /** Makes the object of a class with the option `isolation`. */
   openIsolated(init: ExecutorInit, isolation: NonNullable<TypeInfo['isolation']>): Promise<Executor>
 }

@@ -8,6 +8,7 @@ import { ActorTypes } from '../../node/kernel/type/known-types.ts'
 import { checkLabels, checkResources } from '../../node/kernel/type/placement.ts'
 import { checkConsumers } from '../../node/modules/consumers/declaration.ts'
 import { checkJobs } from '../../node/modules/jobs/declared-jobs.ts'
+import { declaredIndexes } from '../../node/modules/queries/indexes.ts'
 import { msOf } from '../duration.ts'
 import type { TestMeshOptions, TestMeshPeerOptions } from './api.ts'
 
@@ -123,7 +124,7 @@ function checkPeerOptions(options: TestMeshPeerOptions, where: string): void {
     actors,
     'classes by the names of their types, such as { Counter }',
   )
-  const known = new ActorTypes(actors, [], { nameOf: () => undefined })
+  const known = new ActorTypes(actors, [declaredIndexes], [], { nameOf: () => undefined })
   checkJobs(options.jobs ?? {}, known)
   checkConsumers(options.consumers ?? {}, known)
   checkLabels(labels, `${where}.labels`)

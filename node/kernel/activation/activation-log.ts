@@ -11,7 +11,6 @@ import { type Link, linksOf } from '../../../checkpoint/records/links.ts'
 import { BEGINNING, isKept, isTombstone, NEVER, type Place } from '../../../checkpoint/records/records.ts'
 import type { Stored } from '../../../checkpoint/records/replay.ts'
 import { invariant } from '../../../mesh/invariant.ts'
-import { ANY_ROW } from '../../modules/queries/selection.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import { SegmentUnreachable } from '../storage/read/journal-reader.ts'
 import { isExpired, type Passive } from '../storage/read/passive.ts'
@@ -267,7 +266,7 @@ export class ActivationLog {
       count: (change, log) => services.reports.count(entry, change, log),
       staysAwake: this.#init.staysAwake,
       onChange: services.onChange,
-      observe: (log) => services.indexing.ranges.observe(entry.key, log),
+      observe: (log) => services.ranges?.observe(entry.key, log),
     })
   }
 
@@ -351,7 +350,7 @@ export class ActivationLog {
       'an actor ends unread. If it had undelivered sends, they are lost',
       error,
     )
-    this.#init.services.indexing.ranges.add(this.entry.key, ANY_ROW)
+    this.#init.services.ranges?.replaced(this.entry.key)
     const contents = { state: {}, calls: new CallTable(), sequence: 0, absence: 'deleting' } as const
     this.#replace(this.#make(this.nextEntry().incarnation, contents))
     this.isLoaded = true

@@ -2,11 +2,15 @@
 
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { TaskCompanion, TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import type { Guard } from './guards.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 
 export interface ActorModule {
   /** Gives a companion to each live actor for which `isNeeded` is true. */
   readonly companion?: CompanionType
+  /** Asked once for each class. The guard may refuse any change of its actors (guards.ts). */
+  guardOf?(info: TypeInfo): Guard | undefined
 }
 
 /** Each live actor has at most one companion of a type. `LiveActor.companion` also makes one on demand. */

@@ -12,8 +12,6 @@ import type { SettledKey } from '../../../checkpoint/records/key-table.ts'
 import { isEnding, isTaken } from '../../../checkpoint/records/records.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { BadInputError, MeshError } from '../../api/errors.ts'
-import { checkRestore } from '../../modules/queries/index-checks.ts'
-import { ANY_ROW } from '../../modules/queries/selection.ts'
 import { noSuchActor, wasStopped } from '../call/call-errors.ts'
 import type { Stored } from '../execute/migration.ts'
 import { type Answer, refusal } from '../messages/frames.ts'
@@ -21,6 +19,7 @@ import { DELETE, IMPORT, RESTART } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { ActivationLog } from './activation-log.ts'
 import { rememberedAnswer } from './answered-calls.ts'
+import { claimsFor, takeClaims } from './guarded-changes.ts'
 import { afterFailure, forgiven } from './health.ts'
 import type { Job, Jobs } from './jobs.ts'
 import { quarantinedError, workOf } from './poison-checks.ts'
@@ -94,7 +93,7 @@ async function record(job: Job, parts: Parts, signal: AbortSignal): Promise<void
   commit(job, living!, [['health', isKill ? afterFailure(killed, actor, info, '') : forgiven(health)]])
 }
 
-/** A restore runs `migrate`, the constructor and index functions on the state that it brings, so it can be poison. */
+/** A restore runs `migrate`, the constructor and the guards on the state that it brings, so it can be poison. */
 async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<void> {
   const [{ poisonChecks }, { entry }, { frame }] = [parts.services, parts.log, job]
   if (!frame.lost && poisonChecks.lostWith(entry, () => workOf(frame)) === 0)
@@ -120,7 +119,10 @@ async function restoreNow(job: Job, parts: Parts, signal: AbortSignal): Promise<
   await services.reports.announce(entry, stored.version, signal)
   const isWanted = (): boolean => !signal.aborted && job.isQueued && services.clock.now() < job.deadline
   const claimant = { isWanted, isPatient: false, partners: replacement.partners }
-  const endClaim = await checkRestore({ ...parts, entry }, log.living, stored.state, claimant, job.frame)
+  const present = log.living?.absence ? undefined : log.living
+  const before = present && (present.version === parts.info.version ? present.state : 'unreadable')
+  const claims = claimsFor({ ...parts, entry }, job.frame, { before, after: stored.state })
+  const endClaim = await takeClaims(claims, claimant)
   try {
     endTrial(replacement)
     if (log.living === undefined) {
@@ -141,7 +143,7 @@ function replace(job: Job, { log, services }: Parts, replacement: Replacement, p
   // Only a snapshot has a version, fields and arguments. It is written together with the call, as one record.
   const shapeOf = ({ version, fields, init }: Stored) => [version, fields, init]
   if (!isDeepStrictEqual(shapeOf(stored), shapeOf(target))) {
-    services.indexing.ranges.add(entry.key, ANY_ROW)
+    services.ranges?.replaced(entry.key)
     target.migrate(stored)
   }
   if (target.absence === 'provisional') target.create()

@@ -15,8 +15,6 @@ import type { PreparedEntry, TaskQueueChange } from '../../../checkpoint/records
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import { BadInputError, StateError, TransactionLimitError } from '../../api/errors.ts'
-import { addedIn } from '../../modules/queries/index-checks.ts'
-import { encodeEntries } from '../../modules/queries/index-entries.ts'
 import { Backoff } from '../../ports/timing.ts'
 import { notFound } from '../call/call-errors.ts'
 import { seedOf } from '../call/keys.ts'
@@ -52,10 +50,11 @@ import { isStandIn } from '../type/actor-entry.ts'
 import { CREATE, DELETE, LOCK } from '../type/reserved.ts'
 import { mayCreate } from './absent.ts'
 import type { Execution, Later } from './execution.ts'
+import { takeClaims } from './guarded-changes.ts'
+import type { EndClaim } from './guards.ts'
 import type { Job } from './jobs.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import type { OutputGate } from './output-gate.ts'
-import type { EndClaim } from './services.ts'
 import { endOf, optionsOfAdminCall } from './system-calls.ts'
 import { Tentative } from './tentative.ts'
 
@@ -316,7 +315,7 @@ export class Branch {
 
   /** Answers a step of this branch's attempt. */
   vote(step: Step): Vote | Promise<Vote> {
-    if (step.kind === 'rows') return { ...YES, rows: this.#rows(step) }
+    if (step.kind === 'rows') return { ...YES, rows: this.#rows(step.table) }
     if (!('token' in step) || !this.fits(step)) return NO
     if (step.kind === 'claim') {
       this.#claiming ??= this.#claim(step.partners)
@@ -330,31 +329,29 @@ export class Branch {
     return proof.then(() => YES)
   }
 
-  #rows(asked: Extract<Step, { kind: 'rows' }>): Uint8Array | undefined {
+  #rows(table: Uint8Array): Uint8Array | undefined {
     if (this.#writer && this.#writerTasks?.changes.some(([kind]) => kind === 'deleted'))
-      return encodeEntries(new Map())
+      return this.changes.rows(table, 'deleted')
     const draft = this.#writer && this.#runs.get(this.#writer)?.draft
     return this.changes.rows(
-      asked,
+      table,
       draft instanceof Draft && !draft.isOver ? (draft.state as object) : undefined,
     )
   }
 
   async #claim(partners: readonly ActorKey[]): Promise<Vote> {
-    const { entry, services } = this.#parts
-    const { keys } = this.changes
-    const added = addedIn(keys)
-    if (added.length > 0)
-      this.#endClaim = await services.indexing.claim(entry.key, added, {
-        isWanted: () => !this.isOver,
-        isPatient: false,
-        awaitMove: () => Object.assign(this.#turn, { awaitsMove: true }),
-        partners: partners.filter((each) => typeOfActor(each) === typeOfActor(entry.key)).map(nameOfActor),
-        rivalMs: RIVAL_MS + (hash53(this.#token) % (3 * RIVAL_MS)),
-      })
+    const { entry } = this.#parts
+    const { claims } = this.changes
+    const taking = takeClaims(claims, {
+      isWanted: () => !this.isOver,
+      isPatient: false,
+      awaitMove: () => Object.assign(this.#turn, { awaitsMove: true }),
+      partners: partners.filter((each) => typeOfActor(each) === typeOfActor(entry.key)).map(nameOfActor),
+      rivalMs: RIVAL_MS + (hash53(this.#token) % (3 * RIVAL_MS)),
+    })
+    if (taking !== undefined) this.#endClaim = await taking
     if (this.isOver) this.#endClaim?.(undefined)
-    const all = keys.flatMap(({ index, all }) => all.map((key) => `${index.title} ${key}`))
-    return this.isOver ? NO : { ...YES, keys: all }
+    return this.isOver ? NO : { ...YES, keys: claims.flatMap((claim) => claim.keys()) }
   }
 
   /** Throws DiskFullError. */
@@ -368,7 +365,7 @@ export class Branch {
     if (this.#phase === 'prepared') return
     const { entry, log, delegate, services } = this.#parts
     const { method, moves } = this.changes
-    // The entry of a primary is never applied. It only makes indexes wait [lock-orders-queries].
+    // The entry of a primary is never applied. It only makes the readers of its rows wait [lock-orders-queries].
     const { patches, tasks } = primary === entry.key ? { patches: undefined, tasks: [] } : this.changes
     this.beginVoting()
     this.#phase = 'prepared'
@@ -379,7 +376,7 @@ export class Branch {
     if (moves !== undefined) {
       const { promise: isAborted, resolve } = Promise.withResolvers<boolean>()
       this.#tellAborted = resolve
-      services.indexing.ranges.add(entry.key, moves, { attempt: this.attempt, isAborted })
+      services.ranges?.prepared(entry.key, moves, this.attempt, isAborted)
     }
     delegate.preparedChanged()
   }

@@ -228,7 +228,7 @@ export class Converter {
 
   /** New fields are a small write, however large the state is. */
   #store(log: ActorLog, next: Stored): void {
-    const observed = this.#services.indexing.ranges.observe(this.#log.entry.key, log, true)
+    const observed = this.#services.ranges?.observe(this.#log.entry.key, log, true)
     if (next.version !== log.version) log.migrate(next)
     else if (next.state === log.state) log.migrate(next, NO_PATCH)
     else log.migrate(next, encode(additions(log.state as Fields, next.state as Fields)))

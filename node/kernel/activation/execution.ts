@@ -14,7 +14,7 @@
 // it would get a record too: call/repeat-rules.ts says what each kind of call leaves behind.
 //
 // A read takes `#read`, and gets its state from the output gate. Between a method and its record, two things can still refuse
-// a change: the type's indexes (`#checked`), and a full disk (full-disk.ts). Most methods are synchronous, and should not pay for
+// a change: the guards of the class (`#checked`), and a full disk (full-disk.ts). Most methods are synchronous, and should not pay for
 // a promise. So the functions here return `Later`, which is a promise only if there is something to wait for.
 //
 // - [first-success-creates] An actor exists from the record of its first call that returns. If that call throws, the
@@ -32,8 +32,6 @@ import type {
 import { typeOfActor } from '../../../mesh/ids.ts'
 import { methodRan } from '../../api/channels.ts'
 import { BadInputError, CallTimeoutError } from '../../api/errors.ts'
-import { checkChange } from '../../modules/queries/index-checks.ts'
-import { keepEntries } from '../../modules/queries/kept-entries.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import { dropped } from '../call/call-errors.ts'
@@ -67,12 +65,14 @@ import { type AnsweredCalls, payloadOf, rememberedBytes } from './answered-calls
 import { isFromTaskQueue, isSend, kindOf } from './callers.ts'
 import type { Ending } from './entered-calls.ts'
 import { FreedSpace, FullDiskWrite } from './full-disk.ts'
+import { checkCall, checkChange } from './guarded-changes.ts'
+import type { Guard } from './guards.ts'
 import { convertFor, heldAnswer } from './held-work.ts'
 import { type Hook, type HookChange, type HookControl, runHook } from './hooks.ts'
-import { isComputation, type Job } from './jobs.ts'
+import { hasCaller, isComputation, type Job } from './jobs.ts'
 import { RunMeter } from './measured.ts'
 import { type Gate, once } from './output-gate.ts'
-import { blamedFor, isJob } from './poison-checks.ts'
+import { isJob } from './poison-checks.ts'
 import { type ProgressParts, resume, saveProgress } from './progress.ts'
 import { earlierTries } from './reruns.ts'
 import { lineOfRestore } from './step-keys.ts'
@@ -90,9 +90,6 @@ function after<T>(value: T | Promise<T>, then: (value: T) => void): Later {
   then(value)
   return undefined
 }
-
-/** False for a run from the task queue. */
-const hasCaller = ({ alarm, frame }: Job): boolean => alarm === undefined && !isFromTaskQueue(frame.id)
 
 /** For a run that does not enter the task queue. */
 function callsOf(frame: CallFrame, kind: CallKind): NestedCalls {
@@ -148,6 +145,7 @@ export interface Joined {
 
 export class Execution {
   readonly #init: ExecutionInit
+  readonly #guards: readonly Guard[]
   #running = 0
   #writing = 0
   #spoiled = false
@@ -160,6 +158,7 @@ export class Execution {
 
   constructor(init: ExecutionInit) {
     this.#init = init
+    this.#guards = init.services.guardsOf(init.info)
   }
 
   /** Methods that have not returned. */
@@ -219,7 +218,7 @@ export class Execution {
     }
     try {
       const later = this.#begin(job)?.catch(failed)
-      return info.indexes.length === 0 ? later : later?.finally(() => job.endClaim?.(log))
+      return this.#guards.length === 0 ? later : later?.finally(() => job.endClaim?.(log))
     } catch (error) {
       failed(error)
       return undefined
@@ -341,49 +340,13 @@ export class Execution {
     if (this.#init.log.absence !== 'provisional')
       throw new BadInputError(`${job.frame.actor} exists, so it can't be created`)
     const done = { result: encode(undefined), patches: undefined, left: true }
-    const checking = this.#check(job, undefined)
+    const checking = checkCall(this.#init, job, undefined)
     return after(checking && this.#busy(() => checking, job, true), () => {
       if (!this.#init.isOver()) this.#commit(job, done, [], '#create ')
     })
   }
 
-  /** Throws or rejects if the indexes refuse the call's change. Its claim ends with {@link run}. */
-  #check(
-    job: Job,
-    patches: Uint8Array | undefined,
-    taskQueue: readonly TaskQueueChange[] = [],
-    partners?: readonly string[],
-  ): Later {
-    const { isOver, services } = this.#init
-    const isWanted = (): boolean => {
-      if (services.clock.now() >= job.deadline) job.cancellation.cancel() // [cancel-when-nobody-waits]
-      return !isOver() && !job.cancellation.isCancelled
-    }
-    const isPatient =
-      !hasCaller(job) || isSend(job.frame.id) || job.isEntered === true || job.checkpoints !== undefined
-    const since = services.clock.now()
-    try {
-      return checkChange(this.#init, {
-        by: 'call',
-        work: blamedFor(job.frame),
-        patches,
-        taskQueue,
-        isWanted,
-        isPatient,
-        partners,
-        awaitMove: () => Object.assign(job, { awaitsMove: true }),
-        onCost: (ms) => {
-          job.costMs += ms
-        },
-      })?.then((end) => {
-        job.endClaim = end
-      })
-    } finally {
-      job.costMs += services.clock.now() - since // A quick method can have a slow index function.
-    }
-  }
-
-  /** A write whose change the indexes refuse counts as having thrown. */
+  /** A write whose change a guard refuses counts as having thrown. Its claims end with {@link run}. */
   #checked(job: Job, outcome: Outcome | Promise<Outcome>, draft: TaskQueueDraft): Outcome | Promise<Outcome> {
     if (outcome instanceof Promise) return outcome.then((done) => this.#checked(job, done, draft))
     if ('error' in outcome || this.#init.isOver()) return outcome
@@ -392,7 +355,9 @@ export class Execution {
       return { error: toFrame(error) }
     }
     try {
-      return this.#check(job, outcome.patches, draft.changes)?.then(() => outcome, refused) ?? outcome
+      return (
+        checkCall(this.#init, job, outcome.patches, draft.changes)?.then(() => outcome, refused) ?? outcome
+      )
     } catch (error) {
       return refused(error)
     }
@@ -506,7 +471,7 @@ export class Execution {
     added: readonly TaskQueueChange[],
   ): Promise<void> {
     const { log, taskQueue, entry } = this.#init
-    await this.#check(job, patches, added)
+    await checkCall(this.#init, job, patches, added)
     try {
       if (!goesOn()) throw dropped(entry.key, job.frame.method, GRACE_MS)
       this.recordEarlierTries(job)
@@ -549,7 +514,7 @@ export class Execution {
       const replacement = await replacementIn(frame, this.#init)
       const initial = decodeUser(executor.initial, services.makeRef) as object
       const patches = encodeWithin(services, replacing(withNewFields(replacement.stored, initial).state))
-      await this.#check(job, patches, [], replacement.partners)
+      await checkCall(this.#init, job, patches, [], replacement.partners)
       endTrial(replacement)
       return { replacement, patches }
     }
@@ -627,7 +592,7 @@ export class Execution {
       return returned
     }
     const checked =
-      taskQueue && !joined && info.indexes.length > 0 ? () => this.#checked(job, run(), taskQueue) : run
+      taskQueue && !joined && this.#guards.length > 0 ? () => this.#checked(job, run(), taskQueue) : run
     const outcome = this.#busy(checked, job, kind === 'write')
     if (!methodRan.hasSubscribers && span === undefined) return outcome
     this.#meter ??= new RunMeter(this.#init)
@@ -753,7 +718,7 @@ export class Execution {
       this.#freed.count(log.state, patches, services.makeRef)
     }
     taskQueue.record(changes, commit)
-    if (patches !== undefined) keepEntries(log, patches)
+    if (patches !== undefined) for (const guard of this.#guards) guard.recorded?.(log, patches)
     if (patches !== undefined) executor.changed(versionOf(log), patches)
     else if (!changesWorkflows(changes) && !changesAlarms(changes)) return
     for (const observer of observers) observer.changed?.()

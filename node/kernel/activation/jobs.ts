@@ -34,9 +34,10 @@ import { type Activity, type Lock, type RunDetails, type Running, waitingOf } fr
 import { overloadedAnswer } from './backlog.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
 import type { FullDiskWrite } from './full-disk.ts'
+import type { EndClaim } from './guards.ts'
 import { Mailbox } from './mailbox.ts'
 import type { EndPoisonCheck } from './poison-checks.ts'
-import type { EndClaim, HostServices } from './services.ts'
+import type { HostServices } from './services.ts'
 
 export const MOVING: Answer = { kind: 'retry', why: 'the actor is moving' }
 export const TOO_LATE: Answer = { kind: 'retry', why: 'it waited too long' }
@@ -63,7 +64,7 @@ export interface Job {
   isQueued: boolean
   /** When its method began; undefined if it has not begun. */
   runsSince: number | undefined
-  /** The milliseconds that its method ran before it returned or awaited, and those of the index functions for its change. */
+  /** The milliseconds that its method ran before it returned or awaited, and those of the guards for its change. */
   costMs: number
   /** What it has in the backlog beside its arguments. */
   heldBytes: number
@@ -75,7 +76,7 @@ export interface Job {
   hasReturned?: boolean
   /** Set while the call is registered for a poison check (poison-checks.ts). */
   endPoisonCheck?: EndPoisonCheck
-  /** Set once its change has claimed unique values. */
+  /** Set once the claims of its change are taken (guards.ts). */
   endClaim?: EndClaim
   /** Its claim waits for another owner, so a move interrupts it at once. */
   awaitsMove?: boolean
@@ -106,6 +107,9 @@ export interface Job {
   /** Set if it has begun while a disk was full. */
   fullDisk?: FullDiskWrite | undefined
 }
+
+/** False for a run from the task queue. */
+export const hasCaller = ({ alarm, frame }: Job): boolean => alarm === undefined && !isFromTaskQueue(frame.id)
 
 /** Sends the answer to every waiting attempt. */
 export function tell({ replies, resumedBy }: Job, answer: Answer): void {

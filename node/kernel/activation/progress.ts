@@ -51,7 +51,7 @@ export interface Run {
   readonly draft: TaskQueueDraft
   /** False once the run is discarded. */
   readonly goesOn: () => boolean
-  /** Checks the change against the indexes, and records it if the run goes on. */
+  /** Shows the change to the guards, and records it if the run goes on. */
   readonly record: (patches: Uint8Array | undefined, changes: readonly TaskQueueChange[]) => Promise<void>
 }
 

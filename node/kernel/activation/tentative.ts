@@ -3,18 +3,16 @@
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import { patched } from '../../../checkpoint/records/patches.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
-import { type RowMoves, TaskQueue, type TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
-import { nameOfActor } from '../../../mesh/ids.ts'
-import { IndexNotReadyError } from '../../api/errors.ts'
-import { type IndexKeys, keysOf } from '../../modules/queries/index-checks.ts'
-import { encodeEntries, entriesIn, stateAfter } from '../../modules/queries/index-entries.ts'
-import type { ReadRange } from '../../modules/queries/query-requests.ts'
+import { TaskQueue, type TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { currentScope } from '../call/scope.ts'
 import { difference, encodePatch } from '../draft/diff.ts'
+import { stateAfter } from '../draft/draft.ts'
 import { type Version, versionOf } from '../execute/executor.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { changesTooMuch, MOST_CHANGE_BYTES } from '../transaction/limits.ts'
 import { shrinks } from './full-disk.ts'
+import { claimsFor } from './guarded-changes.ts'
+import type { Claim } from './guards.ts'
 import type { ActorParts } from './live-actor-init.ts'
 import { blamedFor } from './poison-checks.ts'
 
@@ -24,16 +22,16 @@ export class Tentative {
   /** The last of their methods, for the history. */
   method = ''
   readonly tasks: TaskQueueChange[] = []
-  /** Those in unique indexes, as of the last change. */
-  keys: readonly IndexKeys[] = []
-  /** Whether a call has changed the keys in a unique index. It stays true if a later call undoes that. */
+  /** Those of all changes so far, which are taken only at the commit (guards.ts). */
+  claims: readonly Claim[] = []
+  /** Whether a call has changed the keys of a claim. It stays true if a later call undoes that. */
   changesKeys = false
   readonly #parts: ActorParts
   readonly #patches: Uint8Array[] = []
   #bytes = 0
   /** Shares all that is unchanged with the actor's state. It is made only for a second call, which most never get. */
   #fork: { readonly state: object; readonly patches: number } | undefined
-  #moves: { readonly value: RowMoves | undefined } | undefined
+  #moves: { readonly value: Uint8Array | undefined } | undefined
 
   constructor(parts: ActorParts) {
     this.#parts = parts
@@ -79,12 +77,12 @@ export class Tentative {
     return patch && encodePatch(state, patch)
   }
 
-  /** The rows that all changes together move. Ask for them only after the last change. */
-  get moves(): RowMoves | undefined {
+  /** The rows that all changes together move (transaction/ranges.ts). Ask for them only after the last change. */
+  get moves(): Uint8Array | undefined {
     const { entry, log, services } = this.#parts
     if (this.#patches.length === 0 && this.exists === !log.absence) return undefined
     this.#moves ??= {
-      value: services.indexing.moves(
+      value: services.ranges?.movesBetween(
         entry.key,
         log.absence ? undefined : log.state,
         this.exists ? this.#view : undefined,
@@ -102,7 +100,7 @@ export class Tentative {
       : stateAfter(log.state, patch && decodePatch(patch, services.makeRef))
   }
 
-  /** Adds the change of a call that has returned. Throws, and adds nothing, if it is too large or an index refuses it. `onCost`: of its rows. */
+  /** Adds the change of a call that has returned. Throws, and adds nothing, if it is too large or a guard refuses it. */
   add(
     call: Pick<CallFrame, 'method' | 'args' | 'id'>,
     patches: Uint8Array | undefined,
@@ -112,16 +110,14 @@ export class Tentative {
     const { entry, info, log, services } = this.#parts
     const bytes = this.#bytes + (patches?.length ?? 0)
     if (bytes > MOST_CHANGE_BYTES) throw changesTooMuch(entry.key)
-    if (info.indexes.length > 0) {
+    if (services.guardsOf(info).length > 0) {
       const isDeleted = tasks.some(([kind]) => kind === 'deleted')
-      const after = stateAfter(this.#state, patches && decodePatch(patches, services.makeRef))
       const before = log.absence ? undefined : log.state
-      const keys = keysOf(this.#parts, before, isDeleted ? undefined : after, {
-        work: blamedFor(call),
-        onCost,
-      })
-      this.keys = keys.filter(({ index }) => index.isUnique)
-      this.changesKeys ||= this.keys.some(({ isChanged }) => isChanged)
+      const after = isDeleted
+        ? undefined
+        : stateAfter(this.#state, patches && decodePatch(patches, services.makeRef))
+      this.claims = claimsFor(this.#parts, blamedFor(call), { before, after, onCost })
+      this.changesKeys ||= this.claims.some(({ isChanged }) => isChanged)
     }
     this.#bytes = bytes
     if (patches !== undefined) this.#patches.push(patches)
@@ -139,26 +135,14 @@ export class Tentative {
       throw quota.error()
   }
 
-  /**
-   * The actor's encoded entries in that index, or undefined if it keeps the stored ones. `running`: the state of a method that has
-   * not returned yet. Throws IndexNotReadyError.
-   */
-  rows(
-    { index, definition }: Pick<ReadRange, 'index' | 'definition'>,
-    running: object | undefined,
-  ): Uint8Array | undefined {
-    const { entry, info, services } = this.#parts
-    const declared = info.indexes.find(
-      (each) => each.name === index && each.definition === (definition ?? each.definition),
-    )
-    if (!running && !this.exists) return encodeEntries(new Map())
-    if (declared === undefined && (running || this.writes > 0))
-      throw new IndexNotReadyError(
-        `the transaction reads ${info.name}.indexes.${index}, and changes ${entry.key}, whose host lacks that index, or has another version of it. Try it again when the deployment has reached all hosts`,
-      )
+  /** See `Ranges.rowsOf`. `running`: the state of a method that has not returned yet, or `deleted` if it deletes the actor. */
+  rows(table: Uint8Array, running: object | 'deleted' | undefined): Uint8Array | undefined {
+    const { entry, services } = this.#parts
     const origin = currentScope()?.origin ?? { actor: entry.key, method: this.method }
-    const by = { origin, strayed: (error: unknown) => services.strayed(entry, error) }
-    const entries = declared && entriesIn(declared, running ?? this.#state, nameOfActor(entry.key), by)
-    return entries instanceof Map ? encodeEntries(entries) : undefined
+    return services.ranges?.rowsOf(entry.key, table, {
+      state: running === 'deleted' ? undefined : (running ?? (this.exists ? this.#state : undefined)),
+      isChanged: running !== undefined || this.writes > 0,
+      attribution: { origin, strayed: (error) => services.strayed(entry, error) },
+    })
   }
 }

@@ -1,6 +1,6 @@
 // Gives an actor a state that comes from outside, such as a line of `mesh export`. It is an admin call
 // (activation/admin-calls.ts), so it needs no object, and repairs an actor that cannot start. The owner migrates the
-// state, and checks it against the indexes.
+// state, and shows it to the guards.
 
 import { encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { BadInputError, MeshError, NotFoundError } from '../../api/errors.ts'

@@ -24,14 +24,13 @@ import {
 } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
-import type { OwnRows } from '../../modules/queries/query-requests.ts'
 import type { Query } from '../../modules/watches/watch-frames.ts'
 import type { FlowRequest } from '../../modules/workflows/flow-requests.ts'
 import type { RunSpan } from '../../ports/tracing.ts'
 import type { Answer } from '../messages/frames.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import type { Selection } from '../messages/selection.ts'
-import type { Attempt, RangeRead } from '../messages/transaction-frames.ts'
+import type { Attempt } from '../messages/transaction-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Bypass } from './bypass.ts'
 import type { CallIdentity } from './call-numbers.ts'
@@ -126,10 +125,13 @@ export interface InTransaction {
   join(call: NestedCall): JoinedCall
   /** The time of this query counts as waiting, and not as that of slow code. */
   waitFor<Result>(query: Promise<Result>): Promise<Result>
-  /** The rows in that index of the actors that the transaction has changed. `definition`: that of the reader's class. */
-  changedRows(type: string, index: string, definition: string | undefined): Promise<readonly OwnRows[]>
+  /** The rows in `table` of the type's actors that the transaction has changed (transaction/ranges.ts). */
+  changedRows(
+    type: string,
+    table: Uint8Array,
+  ): Promise<readonly (readonly [name: string, rows: Uint8Array])[]>
   /** The commit checks that no other call has moved a row in that range. */
-  addRange(read: RangeRead): void
+  addRange(range: Uint8Array): void
 }
 
 /** Answers the calls and queries of a watched method, with encoded results, and runs it again when they change (watches/reading.ts). */

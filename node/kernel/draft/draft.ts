@@ -5,9 +5,9 @@
 
 import { types } from 'node:util'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
-import type { Binary, Patch } from '../../../checkpoint/records/patches.ts'
+import { type Binary, type Patch, patched } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
-import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import { StateCopies, type StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
 import type { CallScope, CallState } from '../call/scope.ts'
@@ -165,3 +165,11 @@ export class Draft implements CallState, Whole {
 
 /** Encodes what a method returns. */
 export const encodeResult = (value: unknown): Uint8Array => encodeUser(plain(value), 'result')
+
+/** A view through which code of the app can read a state, but not change it. `reads` gets what the code has read. */
+export const viewOf = (state: object, reads?: Footprint): object =>
+  new Draft(new StateCopies(state).newest, reads).state as object
+
+/** A view of the state after the patch. It is valid until the state changes. */
+export const stateAfter = (state: object, patch: Patch | undefined): object =>
+  patch === undefined ? state : (patched(viewOf(state), patch) as object)

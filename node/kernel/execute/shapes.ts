@@ -3,17 +3,16 @@
 //
 // - [stored-state-is-a-start] Any peer may run code of a class on a stored state: the replica of an index, a reader, or a host
 //   that tries a release. If that code ends its peer, the actor's start is blamed. While the start is quarantined, only its
-//   owner tries the code again, after a poison check. But an index function is withheld only from an actor that was named as
-//   the culprit, or has met a crash after its quarantine: three crashes in a row also hit innocent starts.
+//   owner tries the code again, after a poison check. But code that only reads, like an index function,
+//   is withheld only from an actor that was named as the culprit, or has met a crash after its quarantine: three crashes in a
+//   row also hit innocent starts.
 
 import { hash } from 'node:crypto'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import { type ActorKey, nameOfActor } from '../../../mesh/ids.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
 import { MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { type Attribution, type Origin, outside } from '../../api/running-call.ts'
-import { entriesIn } from '../../modules/queries/index-entries.ts'
-import type { Entries, IndexInfo } from '../../modules/queries/indexes.ts'
 import { runAppCode, startOf } from '../call/app-code.ts'
 import { fieldsOf } from '../draft/new-fields.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -128,10 +127,10 @@ export class Shapes {
     )
   }
 
-  /** The entries of a stored state in that index, or the error that says why there are none. */
-  entries(index: IndexInfo, actor: ActorKey, state: object): Entries | Error {
+  /** For other code of the class that only reads a stored state. `read` has to pass the attribution to `runAppCode`. */
+  reading<Result>(actor: ActorKey, read: (attribution: Attribution) => Result): Result | UnfitState {
     if (this.#init.lostWithStart(actor) >= RELAPSED_LOST) return new UnfitState(QUARANTINED) // [stored-state-is-a-start]
-    return entriesIn(index, state, nameOfActor(actor), this.#attributed(startOf(actor)))
+    return read(this.#attributed(startOf(actor)))
   }
 
   /** [stored-state-is-a-start] */

@@ -46,7 +46,10 @@ export interface PeerParts
 
 export interface HostingInit
   extends PeerParts,
-    Pick<HostInit, 'isOnDisk' | 'openExecutor' | 'onChange' | 'indexing' | 'coordinator' | 'waits'>,
+    Pick<
+      HostInit,
+      'isOnDisk' | 'openExecutor' | 'onChange' | 'guardsOf' | 'ranges' | 'coordinator' | 'waits'
+    >,
     Pick<TaskQueueServices, 'target' | 'deliver' | 'eraseLetters' | 'holdAlarm' | 'isLeaving'> {
   readonly reachable: Reachable
   readonly modules: readonly HostedModule[]

@@ -5,7 +5,6 @@
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { ACTOR_BYTES } from '../../limits/runtime-limits.ts'
-import { keptBytesOf } from '../../modules/queries/kept-entries.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { Activation, ActivationUse } from '../activation/activation.ts'
 import type { Companion } from '../activation/actor-module.ts'
@@ -45,7 +44,7 @@ function weightOf({ info, live, log: { now: log } }: Activation): number {
   const { bytes, keys, taskQueue } = log
   const stored = (keys?.bytes ?? 0) + taskQueue.bytes + taskQueue.size * TASK_BYTES
   const running = live ? live.companions.reduce(addBytes, live.taskQueue.lines * LINE_BYTES) : 0
-  const cached = rememberedBytes(log) + keptBytesOf(log)
+  const cached = rememberedBytes(log) + log.cachedBytes
   return fixed + stored + running + cached + bytes * DECODED * (info.ownState ? 2 : 1)
 }
 

@@ -10,12 +10,10 @@ import {
   oneOf,
   optional,
   text,
-  tuple,
   variants,
 } from '../../../checkpoint/shapes.ts'
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
-import { type ReadRange, readRange } from '../../modules/queries/query-requests.ts'
 
 /** One attempt at a transaction, as its calls carry it. */
 export interface Attempt {
@@ -51,23 +49,8 @@ export interface Participant {
   readonly token: string
   /** The number of calls that have changed it. */
   readonly writes: number
-  /** They have added or removed keys of a unique index. */
+  /** They have added or removed keys of a claim (activation/guards.ts). */
   readonly changesKeys?: true | undefined
-}
-
-/** Where the logs of a type's hosts stood before a read (queries/range-reads.ts). */
-export interface Marks {
-  /** A digest of the peers that the reader has known. */
-  readonly membership: string
-  /** One for each host, in the order of their boots. */
-  readonly positions: readonly number[]
-}
-
-/** A query that the attempt has made. */
-export interface RangeRead {
-  readonly type: string
-  readonly range: ReadRange
-  readonly marks: Marks
 }
 
 /**
@@ -79,7 +62,8 @@ export type Setback = 'wounded' | 'conflict' | 'phantom' | 'expired' | 'error'
 /** Comes with the answer to a call of a transaction, for that call and all below it. */
 export interface Report {
   readonly participants: readonly Participant[]
-  readonly ranges?: readonly RangeRead[] | undefined
+  /** Those that they have read (transaction/ranges.ts). */
+  readonly ranges?: readonly Uint8Array[] | undefined
   /** How long they took, without waiting for locks and hosts. */
   readonly workMs: number
   readonly setback?: Setback | undefined
@@ -90,9 +74,11 @@ export interface Report {
 type Seen = Pick<Participant, 'token' | 'writes'>
 
 /** The argument of the system call `#step`, which waits in no mailbox. */
-export type Step = { readonly attempt: string } & (
-  | { readonly kind: 'rows'; readonly index: string; readonly definition?: string | undefined }
-  /** `partners`: the other participants that change unique keys. */
+export type Step = {
+  readonly attempt: string
+} /** Asks for the rows that the actor has in that table, with the attempt's changes. */ & (
+  | { readonly kind: 'rows'; readonly table: Uint8Array }
+  /** `partners`: the other participants that change keys. */
   | ({ readonly kind: 'claim'; readonly partners: readonly ActorKey[] } & Seen)
   /** `primary`: the actor whose log will have the decision. */
   | ({ readonly kind: 'prepare'; readonly primary: ActorKey } & Seen)
@@ -112,9 +98,9 @@ export interface Vote {
   readonly is: 'yes' | 'no' | 'open'
   /** For `outcome`, if it has committed: the stamp of the decision. */
   readonly stamp?: number | undefined
-  /** For `claim`: all unique keys that the actor will have, each after the title of its index. */
+  /** For `claim`: all keys that the actor will have, each after the title of its rule. */
   readonly keys?: readonly string[] | undefined
-  /** For `rows`: the encoded entries of the actor, as an index stores them. */
+  /** For `rows`, unless the actor keeps its stored ones. */
   readonly rows?: Uint8Array | undefined
 }
 
@@ -148,22 +134,14 @@ export const report = object<Report>({
       changesKeys: yes,
     }),
   ),
-  ranges: optional(
-    list(
-      object<RangeRead>({
-        type: name,
-        range: readRange,
-        marks: object<Marks>({ membership: name, positions: list(count) }),
-      }),
-    ),
-  ),
+  ranges: optional(list(bytes)),
   workMs: amount(),
   setback: optional(oneOf('wounded', 'conflict', 'phantom', 'expired', 'error')),
   obstacle: optional(actor),
 })
 
 export const step = variants<Step, 'kind'>('kind', {
-  rows: { attempt: name, index: name, definition: optional(name) },
+  rows: { attempt: name, table: bytes },
   claim: { ...seen, partners: list(actor) },
   prepare: { ...seen, primary: actor },
   validate: seen,
@@ -184,30 +162,5 @@ export const vote = object<Vote>({
 export const IS_RUNNING = requestType(
   'transaction',
   object<{ readonly attempt: string; readonly wound: boolean }>({ attempt: name, wound: flag }),
-  flag,
-)
-
-export interface MarkRequest extends Pick<Marks, 'membership'> {
-  /** No later boot of the peer may answer in its place. */
-  readonly boot: BootId
-  readonly type: string
-}
-
-/** To each host of a type, before a transaction reads an index: the position in its log of the rows that move. */
-export const MARK = requestType(
-  'mark',
-  object<MarkRequest>({ boot: text<BootId>(), type: name, membership: name }),
-  count,
-)
-
-export interface UnmovedRequest extends Pick<MarkRequest, 'boot' | 'type'> {
-  readonly attempt: Attempt
-  readonly reads: readonly (readonly [range: ReadRange, mark: number])[]
-}
-
-/** To the same hosts, at the commit: true if no other call has moved a row in these ranges since their marks. */
-export const UNMOVED = requestType(
-  'unmoved',
-  object<UnmovedRequest>({ boot: text<BootId>(), type: name, attempt, reads: list(tuple(readRange, count)) }),
   flag,
 )

@@ -11,7 +11,6 @@
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { NotFoundError, ReentrantCallError } from '../../api/errors.ts'
-import type { OwnRows } from '../../modules/queries/query-requests.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { hashOf } from '../call/keys.ts'
 import { type NestedCall, Occurrences } from '../call/nested-calls.ts'
@@ -22,7 +21,6 @@ import {
   type Attempt,
   nameOfAttempt,
   type Participant,
-  type RangeRead,
   type Report,
   type Setback,
 } from '../messages/transaction-frames.ts'
@@ -66,7 +64,7 @@ export class TransactionCalls implements InTransaction {
   readonly name: string
   readonly waits: Waits
   readonly participants = new Map<ActorKey, Participant>()
-  readonly ranges: RangeRead[] = []
+  readonly ranges: Uint8Array[] = []
   readonly cancellation = new Cancellation()
   /** Once it is set, the code has no effect any more, and nobody waits for it. */
   failure: Failure | undefined
@@ -168,8 +166,8 @@ export class TransactionCalls implements InTransaction {
     if (this.participants.set(its.actor, merged).size > MOST_ACTORS) this.fail(fatal(tooManyActors()))
   }
 
-  addRange(read: RangeRead): void {
-    if (this.ranges.push(read) > MOST_QUERIES) this.fail(fatal(tooManyQueries()))
+  addRange(range: Uint8Array): void {
+    if (this.ranges.push(range) > MOST_QUERIES) this.fail(fatal(tooManyQueries()))
   }
 
   report(): Report {
@@ -263,16 +261,12 @@ export class TransactionCalls implements InTransaction {
     return own.length === 0 ? this.attempt.writers : [...new Set([...this.attempt.writers, ...own])]
   }
 
-  async changedRows(
-    type: string,
-    index: string,
-    definition: string | undefined,
-  ): Promise<readonly OwnRows[]> {
+  async changedRows(type: string, table: Uint8Array): ReturnType<InTransaction['changedRows']> {
     const { steps, chain } = this.#init
     const actors = [...new Set([...this.#writers, ...chain])].filter((each) => typeOfActor(each) === type)
     const ask = async (actor: ActorKey) => {
       const leftMs = this.#deadline - steps.clock.now()
-      const { rows } = await steps.ask(actor, { kind: 'rows', attempt: this.name, index, definition }, leftMs)
+      const { rows } = await steps.ask(actor, { kind: 'rows', attempt: this.name, table }, leftMs)
       return rows ? [[nameOfActor(actor), rows] as const] : []
     }
     return (await Promise.all(actors.map(ask))).flat()

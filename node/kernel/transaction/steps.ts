@@ -14,13 +14,13 @@ import {
   IS_RUNNING,
   NO,
   nameOfAttempt,
-  type RangeRead,
   type Step,
   type Vote,
   vote,
   YES,
 } from '../messages/transaction-frames.ts'
 import { STEP } from '../type/reserved.ts'
+import type { Ranges } from './ranges.ts'
 
 /** For a message that only saves time, or is repeated. */
 const NOTICE_MS = 2000
@@ -32,12 +32,7 @@ export interface StepsInit {
   readonly client: Client
   readonly makeRef: MakeRef
   readonly target: (actor: ActorKey) => Target
-  /** True if no other call has moved a row in these ranges since they were read. Rejects if that cannot be known. */
-  readonly validateRanges: (
-    attempt: Attempt,
-    ranges: readonly RangeRead[],
-    timeoutMs: number,
-  ) => Promise<boolean>
+  readonly validateRanges: Ranges['validate']
 }
 
 export class Steps {

@@ -10,7 +10,6 @@ import { RESERVED_METHODS } from '../../api/class-checks.ts'
 import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { RECORD } from '../../api/watch.ts'
-import { type IndexInfo, indexesOf } from '../../modules/queries/indexes.ts'
 import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { checkLabels, placementOf } from './placement.ts'
@@ -44,7 +43,6 @@ export interface TypeInfo extends TypeEntry {
   readonly staysAwake: boolean
   /** The class has {@link OWN_STATE}, so its state is in its own fields. */
   readonly ownState: boolean
-  readonly indexes: readonly IndexInfo[]
   /** Undefined if the actors run in the peer's thread. */
   readonly isolation: Isolation | undefined
   /** When the change of a method is written, if that is after its answer. */
@@ -122,7 +120,6 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     volatile,
     transactions: transactionsOf(name, input, allMethods),
     ownState: hasOwnState(name, methods),
-    indexes: indexesOf(name, type),
     isolation: isolationOf(name, type, input),
     relaxed: relaxedOf(name, input, allMethods),
     maxRetries: limit(name, 'maxRetries', input.maxRetries ?? -1, -1),
@@ -163,15 +160,11 @@ export const capabilityOf = ({
   creates,
   layout,
   options,
-  indexes,
 }: TypeInfo): Capability => ({
   version,
   ...(type.downgrade && { canDowngrade: true }),
   methods: [...allMethods],
   creates: [...creates],
-  ...(indexes.length > 0 && {
-    indexes: Object.fromEntries(indexes.map(({ name, definition }) => [name, definition])),
-  }),
   layout,
   options,
 })

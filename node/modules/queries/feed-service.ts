@@ -8,7 +8,6 @@
 import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { isTombstone, readHeader } from '../../../checkpoint/records/records.ts'
 import type { Replayed, Stored } from '../../../checkpoint/records/replay.ts'
-import { type RowMoves, rowMoves } from '../../../checkpoint/records/task-queue.ts'
 import {
   bytes,
   count,
@@ -37,11 +36,16 @@ import { within } from '../../ports/timing.ts'
 import { ByteSemaphore } from '../../scheduling/byte-semaphore.ts'
 import { covers } from './cursor.ts'
 import { PREPARED_WAIT_MS } from './held-rows.ts'
+import { type ActorRows, rowsOf } from './index-entries.ts'
+import { indexesOf } from './indexes.ts'
+import { type JournalTails, lastOfEach, mentionsIn } from './journal-tails.ts'
 import { keptEntriesOf } from './kept-entries.ts'
 import type { QueryParts } from './parts.ts'
 import {
   type Mention,
   NAMES_PER_BATCH,
+  type RowMoves,
+  rowMoves,
   SCAN,
   type Scanned,
   type ScanRequest,
@@ -52,8 +56,6 @@ import {
   type Tail,
   type TailRequest,
 } from './query-requests.ts'
-import { lastOfEach, mentionsIn } from './recent-records.ts'
-import { type ActorRows, rowsOf } from './rows.ts'
 import { type UnsentAnswer, UnsentAnswers } from './unsent-answers.ts'
 
 /** Decoding the headers in this many bytes or blocks takes a few milliseconds. */
@@ -194,6 +196,8 @@ function addTo(wave: Wave, content: Content): Content {
 }
 
 export class FeedService {
+  /** Those of the current boot. */
+  tails: JournalTails | undefined
   /** By type: the bytes that its next state may have. It halves with each wave of smaller ones. */
   readonly #expected = new Map<string, number>()
   readonly #parts: QueryParts
@@ -217,6 +221,7 @@ export class FeedService {
 
   async #tail({ journal, type, flush, after, changes }: TailRequest): Promise<Tail> {
     const { journals, host } = this.#parts.hosting()
+    const tails = this.tails ?? refuse('hosts no actors yet')
     const info = this.#parts.types.find(type)
     const { checkpoint, checkpointPerMethod } = info ? optionsOf(info.type) : {}
     if (flush && (checkpoint ?? checkpointPerMethod) !== undefined) {
@@ -224,10 +229,10 @@ export class FeedService {
       // The changes may have gone into a journal that the reader does not know.
       if (journals.isRolled(journal)) refuse('has begun another journal')
     }
-    const tail = (): Tail => journals.tail(journal, type) ?? refuse('does not write that journal at present')
-    if (after !== undefined && tail().ofType <= after) await journals.nextRecord(type, TAIL_WAIT_MS)
+    const tail = (): Tail => tails.tail(journal, type) ?? refuse('does not write that journal at present')
+    if (after !== undefined && tail().ofType <= after) await tails.nextRecord(type, TAIL_WAIT_MS)
     const found = tail()
-    const mentions = changes && journals.recent(journal, type, changes.from)
+    const mentions = changes && tails.recent(journal, type, changes.from)
     if (!changes || !mentions?.length) return found
     return { ...found, mentions, states: await this.#statesWith(mentions, changes) }
   }
@@ -317,7 +322,7 @@ export class FeedService {
 
   /** In a deployment, a reader may have an index that the class here lacks. */
   #showsRows(key: ActorKey, { want }: Wave): boolean {
-    return want.kind === 'rows' || (this.#parts.types.find(typeOfActor(key))?.indexes.length ?? 0) > 0
+    return want.kind === 'rows' || indexesOf(this.#parts.types.find(typeOfActor(key))).length > 0
   }
 
   /** [prepared-keys-hold-index], [reads-wait-for-outcome] */
@@ -346,7 +351,8 @@ export class FeedService {
     const { committed, image } = this.#parts.hosting().commits.asOf(resident.key, want.cut)
     const { incarnation = 0, sequence = 0 } = resident.last ?? {}
     const last = image ? { incarnation, sequence, absence: image.absence } : resident.last
-    const held = resident.activation?.log.now?.taskQueue.prepared?.moves
+    const moves = resident.activation?.log.now?.taskQueue.prepared?.moves
+    const held = moves && rowMoves(decode(moves))
     const latest = await this.#readState({ ...resident, last }, asked, conversion, image ?? instead)
     // After a conversion, the state was read again.
     if (latest === null || latest[3] !== undefined) return latest
@@ -519,7 +525,7 @@ export class FeedService {
       return addTo(wave, { version, state: encoded(), unfit, owner: info && mesh.boot })
     if (unfit !== undefined) return { version, unfit, isSkipped: stored.fields.includes(SKIPPED) }
     const rows = want.indexes.map(([name]): ActorRows | null => {
-      const index = info?.indexes.find((each) => each.name === name)
+      const index = indexesOf(info).find((each) => each.name === name)
       if (index === undefined) return null
       const kept = keptEntriesOf(stored, index)
       return kept ? [index.definition, kept] : rowsOf(shapes, index, key, stored.state)

@@ -7,10 +7,10 @@
 // - [prepared-keys-hold-index] A query or a claim that selects a row which a prepared actor moves waits for its outcome. So a
 //   claim needs no intent that could outlast a crash, and nobody who has seen one part of a transaction misses its rows.
 
-import type { RowMoves } from '../../../checkpoint/records/task-queue.ts'
 import type { Selection } from '../../kernel/messages/selection.ts'
 import { END } from './index-keys.ts'
 import type { IndexInfo } from './indexes.ts'
+import type { RowMoves } from './query-requests.ts'
 import { affects } from './selection.ts'
 
 /** Longer than a commit takes without a fault, and shorter than a writer waits for the states of its tail. */

@@ -1,6 +1,6 @@
 // Asks the replicas of one index, this peer's first, until one answers.
 
-import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { VALUE } from '../../../checkpoint/records/patches.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { capabilityAt } from '../../../mesh/capabilities.ts'
@@ -25,6 +25,7 @@ import { rankedHosts, replicasFor } from './index-hosts.ts'
 import { type IndexName, type InvokeIndex, noSuchIndex, pageCursor } from './index-ref.ts'
 import { digestOfResult } from './index-service.ts'
 import type { StoredPage } from './index-table.ts'
+import { indexesOf } from './indexes.ts'
 import { type PageSource, pageWithStates } from './page-states.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS, STALE_MS } from './parts.ts'
 import {
@@ -32,6 +33,7 @@ import {
   QUERY,
   type QueryAnswer,
   type QueryRequest,
+  type RangeRead,
   WATCH_WAIT_MS,
 } from './query-requests.ts'
 import type { RangeReads } from './range-reads.ts'
@@ -87,11 +89,11 @@ export class IndexClient implements InvokeIndex {
     const attempt = () => ranges.marks(type).catch(reasonOf)
     const [marks, own] = await Promise.all([
       persist(this.#parts, { title: this.#title, options, attempt }), // [mark-before-read]
-      transaction.changedRows(type, index, definition),
+      transaction.changedRows(type, encode({ index, definition })),
     ])
     const answer = await this.#query(selection, options, { definition, own })
     const range = { index, definition, selection: coveredBy(selection, answer.following) }
-    transaction.addRange({ type, range, marks })
+    transaction.addRange(encode({ type, range, marks } satisfies RangeRead))
     return this.#resultOf(answer)
   }
 
@@ -156,7 +158,7 @@ export class IndexClient implements InvokeIndex {
         : persist(this.#parts, { title: this.#title, options, attempt }))
       return [page, new Map(names.map((name, n) => [name, states[n]!]))]
     }
-    const declared = info?.indexes.find(({ name }) => name === index)
+    const declared = indexesOf(info).find(({ name }) => name === index)
     return pageWithStates(selection, { type, shapes: this.#parts.shapes, index: declared, read })
   }
 
@@ -203,7 +205,7 @@ export class IndexClient implements InvokeIndex {
 
   /** Undefined if the asker's class lacks the index. */
   get #definition(): string | undefined {
-    return this.name.info?.indexes.find(({ name }) => name === this.name.index)?.definition
+    return indexesOf(this.name.info).find(({ name }) => name === this.name.index)?.definition
   }
 
   async #whyNoHost(): Promise<string> {

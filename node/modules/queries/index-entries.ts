@@ -1,21 +1,14 @@
-// Runs index functions on drafts, so that they can change neither the state nor what the next function sees. A change that
-// has no record yet goes into a draft, too. So nothing here takes longer for a larger state.
+// Runs index functions on drafts, so that they can change neither the state nor what the next function sees. Nothing here
+// takes longer for a larger state.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
-import { type Patch, patched } from '../../../checkpoint/records/patches.ts'
-import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
+import { type ActorKey, nameOfActor } from '../../../mesh/ids.ts'
 import type { Attribution } from '../../api/running-call.ts'
 import { runAppCode } from '../../kernel/call/app-code.ts'
-import { Draft } from '../../kernel/draft/draft.ts'
+import { viewOf } from '../../kernel/draft/draft.ts'
 import type { Footprint } from '../../kernel/draft/footprint.ts'
+import type { Shapes } from '../../kernel/execute/shapes.ts'
 import { type Entries, entriesOf, type IndexInfo } from './indexes.ts'
-
-const viewOf = (state: object, reads?: Footprint): object =>
-  new Draft(new StateCopies(state).newest, reads).state as object
-
-/** A view of the state after the patch. It is valid until the state changes. */
-export const stateAfter = (state: object, patch: Patch | undefined): object =>
-  patch === undefined ? state : (patched(viewOf(state), patch) as object)
 
 /** Entries that share nothing with the state, or the BadInputError that says why there are none. `reads` gets what the function has read. */
 export function entriesIn(
@@ -32,5 +25,21 @@ export function entriesIn(
   }
 }
 
+/** The same for a stored state, at any peer [stored-state-is-a-start]. */
+export const storedEntries = (
+  shapes: Shapes,
+  index: IndexInfo,
+  actor: ActorKey,
+  state: object,
+): Entries | Error => shapes.reading(actor, (by) => entriesIn(index, state, nameOfActor(actor), by))
+
 /** A list of keys with their values. */
 export const encodeEntries = (entries: Entries): Uint8Array => encode([...entries.values()])
+
+/** An encoded list of keys with their values, or why there is none. With the definition of the index that has made it. */
+export type ActorRows = readonly [definition: string, entries: Uint8Array | string]
+
+export function rowsOf(shapes: Shapes, index: IndexInfo, actor: ActorKey, state: object): ActorRows {
+  const entries = storedEntries(shapes, index, actor, state)
+  return [index.definition, entries instanceof Error ? entries.message : encodeEntries(entries)]
+}

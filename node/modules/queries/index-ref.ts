@@ -22,6 +22,7 @@ import type { ActorTypes } from '../../kernel/type/known-types.ts'
 import { refuseReserved } from '../../kernel/type/reserved.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { BEYOND, type PartType, partsOf, sortable, spanOf, typeOfPart } from './index-keys.ts'
+import { indexesOf } from './indexes.ts'
 import { MOST_PREFIXES, MOST_ROWS, orderNames, position } from './query-requests.ts'
 import { earlier, later } from './selection.ts'
 
@@ -51,7 +52,7 @@ export function queriedType(types: ActorTypes, given: string | ActorClass): Omit
 /** Throws BadInputError. */
 export function queriedIndex(types: ActorTypes, given: string | ActorClass, index: string): IndexName {
   const { type, info } = queriedType(types, given)
-  const names = info?.indexes.map(({ name }) => name) ?? []
+  const names = indexesOf(info).map(({ name }) => name)
   if (names.includes(index)) return { type, index, info }
   // By a type's name, an index of a newer release can be read, too.
   if (typeof given === 'string' && typeof index === 'string') return { type, index, info: undefined }

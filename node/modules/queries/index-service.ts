@@ -42,6 +42,7 @@ import {
 } from './index-table.ts'
 import { type Asked, Indexer, type IndexReplica } from './indexer.ts'
 import type { IndexInfo } from './indexes.ts'
+import { indexesOf } from './indexes.ts'
 import { ANSWER_MS, type QueryParts } from './parts.ts'
 import {
   CLAIM,
@@ -164,7 +165,7 @@ export class IndexService {
     this.#parts = parts
     this.#sorted = sorted
     this.#reads = new ByteSemaphore(parts.limits.readBytes)
-    this.#types = parts.types.all.filter(({ indexes }) => indexes.length > 0)
+    this.#types = parts.types.all.filter((info) => indexesOf(info).length > 0)
     this.#again = new Debounce(parts.clock, AGAIN_MS, () => void this.#load())
     this.#spare = new Debounce(parts.clock, SPARE_MS, () => void this.#dropSpare())
     this.#report = new Debounce(parts.clock, REPORT_MS, () => void this.#reportDuplicates())
@@ -175,8 +176,8 @@ export class IndexService {
   get statuses(): readonly ReplicaStatus[] {
     // Until the table is open, any index may be in it.
     if (!this.#isLoaded && !this.#wasStopped)
-      return this.#types.flatMap(({ name: type, indexes }) =>
-        indexes.map(({ title }) => ({ ...UNOPENED, type, title })),
+      return this.#types.flatMap((info) =>
+        indexesOf(info).map(({ title }) => ({ ...UNOPENED, type: info.name, title })),
       )
     return [...this.#replicas].flatMap(([type, its]) =>
       Array.from(its.values(), (replica) => {
@@ -244,7 +245,7 @@ export class IndexService {
     if (!this.#isLoaded) return
     for (const type of this.#types) {
       const isChosen = this.#isChosen(type)
-      if (isChosen && !this.#replicas.has(type.name)) this.#begin(type, type.indexes)
+      if (isChosen && !this.#replicas.has(type.name)) this.#begin(type, indexesOf(type))
       if (!isChosen && this.#replicas.has(type.name)) this.#spare.ask()
     }
     for (const indexer of new Set(this.#all.map((each) => each.indexer!))) indexer.registryChanged()
@@ -301,10 +302,10 @@ export class IndexService {
     if (found === undefined || closed()) return
     // Of two with one title, the older was about to be dropped.
     const newest = new Map(found.toSorted((a, b) => a.n - b.n).map((stored) => [stored.title, stored]))
-    const kept = this.#types.flatMap(({ indexes }) => indexes.map(({ title }) => newest.get(title)))
+    const kept = this.#types.flatMap((info) => indexesOf(info).map(({ title }) => newest.get(title)))
     for (const stored of found) if (!kept.includes(stored)) this.#drop(stored)
     for (const type of this.#types)
-      if (type.indexes.some(({ title }) => newest.has(title))) this.#begin(type, type.indexes, newest)
+      if (indexesOf(type).some(({ title }) => newest.has(title))) this.#begin(type, indexesOf(type), newest)
     this.#isLoaded = true
     this.registryChanged()
   }
@@ -344,9 +345,11 @@ export class IndexService {
     this.#dropping.add(dropping)
   }
 
-  #isChosen({ name, indexes }: TypeInfo): boolean {
+  #isChosen(info: TypeInfo): boolean {
     const { registry, self } = this.#parts.mesh
-    return indexes.some((index) => chosenHosts(registry!, name, index).some(({ peer }) => peer === self))
+    return indexesOf(info).some((index) =>
+      chosenHosts(registry!, info.name, index).some(({ peer }) => peer === self),
+    )
   }
 
   /** [drop-after-successors] */
@@ -354,7 +357,7 @@ export class IndexService {
     const { mesh, requests } = this.#parts
     for (const type of this.#types) {
       if (!this.#replicas.has(type.name) || this.#isChosen(type)) continue
-      const asked = type.indexes.flatMap((index) =>
+      const asked = indexesOf(type).flatMap((index) =>
         chosenHosts(mesh.registry!, type.name, index).map(({ boot }) =>
           requests.ask(boot, QUERY, { type: type.name, index: index.name }, ANSWER_MS).catch(() => undefined),
         ),

@@ -17,6 +17,7 @@ import { ChangeFeed } from './change-feed.ts'
 import { CommittedRows } from './committed-rows.ts'
 import type { Cursor } from './cursor.ts'
 import { type Content, decodeState, type Latest } from './feed-service.ts'
+import { rowsOf } from './index-entries.ts'
 import { isLive, rankedHosts } from './index-hosts.ts'
 import {
   type ActorUpdate,
@@ -32,7 +33,6 @@ import type { IndexInfo } from './indexes.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from './parts.ts'
 import { type KeptRows, NAMES_PER_BATCH, QUERY, type QueryRequest, type Wanted } from './query-requests.ts'
 import type { RangeWaiters } from './range-waiters.ts'
-import { rowsOf } from './rows.ts'
 import type { Made } from './stored-entries.ts'
 import { type Verified, Verifier } from './verifier.ts'
 

@@ -8,6 +8,8 @@ import { BadInputError } from '../../api/errors.ts'
 import type { Index, IndexEntry, IndexKey } from '../../api/indexes.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { snapshot } from '../../api/snapshot.ts'
+import type { Declaration } from '../../kernel/type/known-types.ts'
+import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { partsOf, sortable } from './index-keys.ts'
 
 /** A change makes them all again in one step, which takes some milliseconds. */
@@ -25,8 +27,32 @@ export interface IndexInfo extends Pick<Index, 'of' | 'isUnique'> {
   readonly definition: string
 }
 
-/** Throws BadInputError. */
-export function indexesOf(type: string, { indexes = {} }: ActorClass): readonly IndexInfo[] {
+const known = new WeakMap<TypeInfo, readonly IndexInfo[]>()
+
+/** Always the same objects for one `info`. Throws BadInputError. */
+export function indexesOf(info: TypeInfo | undefined): readonly IndexInfo[] {
+  if (info === undefined) return []
+  const cached = known.get(info)
+  if (cached !== undefined) return cached
+  const indexes = readIndexes(info.name, info.type)
+  known.set(info, indexes)
+  return indexes
+}
+
+/** The class for a reader with an older version. Its states are downgraded, so the index functions here do not apply to them. */
+export function forOlderReader(info: TypeInfo, version: number): TypeInfo {
+  const older = { ...info, version }
+  known.set(older, [])
+  return older
+}
+
+/** Checks `static indexes`, and tells other peers their definitions. */
+export const declaredIndexes: Declaration = (info) => {
+  const definitions = indexesOf(info).map(({ name, definition }) => [name, definition] as const)
+  return definitions.length === 0 ? {} : { indexes: Object.fromEntries(definitions) }
+}
+
+function readIndexes(type: string, { indexes = {} }: ActorClass): readonly IndexInfo[] {
   return Object.entries(indexes).map(([name, declared]) => {
     const title = `${type}.indexes.${name}`
     if (typeof declared?.of !== 'function' || !/^[A-Za-z][\w-]{0,99}$/.test(name))

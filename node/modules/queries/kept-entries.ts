@@ -38,8 +38,7 @@ function presentOf(log: object): KeptEntries | undefined {
 export const keptEntriesOf = (stored: object, index: IndexInfo): Uint8Array | undefined =>
   presentOf(stored)?.get(index)?.encoded
 
-/** [kept-entries-are-weighed] */
-export function keptBytesOf(log: ActorLog): number {
+function keptBytesOf(log: ActorLog): number {
   const kept = ofLogs.get(log)?.entries.values()
   return kept?.reduce((sum, { encoded }) => sum + encoded.length, 0) ?? 0
 }
@@ -63,6 +62,8 @@ export function expectEntries(log: ActorLog, patches: Uint8Array, entries: KeptE
 /** The log has just got these patches. */
 export function keepEntries(log: ActorLog, patches: Uint8Array): void {
   const expected = ofChanges.get(patches)
+  const bytesBefore = keptBytesOf(log)
   if (expected?.log === log) ofLogs.set(log, expected)
   else ofLogs.delete(log)
+  log.cachedBytes += keptBytesOf(log) - bytesBefore // [kept-entries-are-weighed]
 }

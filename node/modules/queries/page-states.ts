@@ -13,6 +13,7 @@ import { actorKey } from '../../../mesh/ids.ts'
 import type { IndexPage, IndexRow } from '../../api/indexes.ts'
 import type { Shapes } from '../../kernel/execute/shapes.ts'
 import type { Selection } from '../../kernel/messages/selection.ts'
+import { storedEntries } from './index-entries.ts'
 import type { IndexInfo } from './indexes.ts'
 import { placeIn } from './selection.ts'
 import type { ReadState } from './state-reads.ts'
@@ -60,7 +61,7 @@ function rowsOf(
   name: string,
   state: object | undefined,
 ): readonly IndexRow[] {
-  const entries = index && state && shapes.entries(index, actorKey(type, name), state)
+  const entries = index && state && storedEntries(shapes, index, actorKey(type, name), state)
   return entries instanceof Map ? Array.from(entries.values(), ([key, value]) => ({ name, key, value })) : []
 }
 

@@ -9,8 +9,10 @@ import type { Change, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '..
 import { outside } from '../../api/running-call.ts'
 import type { WatchState } from '../../api/watch.ts'
 import { Elsewhere } from '../../kernel/activation/elsewhere.ts'
-import type { Indexing } from '../../kernel/activation/services.ts'
+import type { Guard } from '../../kernel/activation/guards.ts'
 import { ActorTurns } from '../../kernel/activation/turns.ts'
+import type { HostModule } from '../../kernel/host/host-module.ts'
+import type { HostParts } from '../../kernel/host/residents.ts'
 import type { Kernel } from '../../kernel/kernel.ts'
 import type { Module } from '../../kernel/module.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
@@ -26,15 +28,17 @@ import { type ChangeReader, changesOf, type Followed, type RelayedPass, readerOf
 import { cursorOf } from './cursor.ts'
 import { FeedService } from './feed-service.ts'
 import { IndexClient } from './index-client.ts'
+import { indexGuard } from './index-guard.ts'
 import { isLive } from './index-hosts.ts'
 import { type InvokeIndex, makeIndexRef, queriedIndex, queriedType } from './index-ref.ts'
 import { IndexService } from './index-service.ts'
+import { forOlderReader, indexesOf } from './indexes.ts'
+import { JournalTails } from './journal-tails.ts'
 import { Migrator } from './migrator.ts'
 import type { QueryParts } from './parts.ts'
 import { RangeCache } from './range-cache.ts'
 import { RangeReads } from './range-reads.ts'
 import { Readers } from './readers.ts'
-import { movesFrom } from './row-moves.ts'
 import { readStates } from './state-reads.ts'
 import { followState, type WatchedState } from './state-watch.ts'
 import { Trials } from './trials.ts'
@@ -43,11 +47,11 @@ import { UniqueValues } from './unique-values.ts'
 /** Enough for some thousand states. */
 const FINISH_MS = 1500
 
-/** An older reader gets what an older peer would: downgraded states, to which the index functions here do not apply. */
+/** An older reader gets what an older peer would. */
 function inVersion<Named extends Pick<Followed, 'info'>>(named: Named, version: number | undefined): Named {
   const { info } = named
   if (info === undefined || version === undefined || version === info.version) return named
-  if (version < info.version) return { ...named, info: { ...info, version, indexes: [] } }
+  if (version < info.version) return { ...named, info: forOlderReader(info, version) }
   throw new BadInputError(
     `this process has version ${version} of ${info.name}, but the one that runs the actors has version ${info.version}. Deploy this release first, or read the states by a method`,
   )
@@ -62,11 +66,12 @@ export interface QueriesOptions {
 export class Queries implements Module {
   readonly provides: NonNullable<Module['provides']>
   readonly replicas: IndexService
-  readonly indexing: Indexing
-  readonly ranges: RangeReads
   readonly migrator: Migrator
   readonly trials: Trials
   readonly #parts: QueryParts
+  readonly #feed: FeedService
+  readonly #unique: UniqueValues
+  readonly #ranges: RangeReads
   #watches = 0
 
   constructor(
@@ -90,16 +95,11 @@ export class Queries implements Module {
     }
     this.#parts = parts
     this.replicas = new IndexService(parts, new RangeCache(rows, init.limits.cacheBytes / 2))
-    new FeedService(parts)
+    this.#feed = new FeedService(parts)
     this.migrator = new Migrator(parts)
     this.trials = new Trials(parts, this.replicas)
-    const unique = new UniqueValues(parts)
-    this.ranges = new RangeReads(parts)
-    this.indexing = {
-      ranges: this.ranges,
-      moves: (actor, before, after) => movesFrom(parts, actor, before)(after),
-      claim: (...claim) => outside(() => unique.claim(...claim)),
-    }
+    this.#unique = new UniqueValues(parts)
+    this.#ranges = new RangeReads(parts)
     init.mesh.onWay((peer, way) => parts.requests.wayChanged(peer, way))
     this.provides = {
       index: ((type: string | ActorClass, name: string) => {
@@ -107,10 +107,9 @@ export class Queries implements Module {
         return makeIndexRef(harness?.invokeIndex(invoke) ?? invoke)
       }) as IndexOf,
       states: this.states,
+      ranges: this.#ranges,
       changes: (type, options) => this.changes(type, options),
     }
-    kernel.unhooked.indexing = this.indexing
-    kernel.unhooked.validateRanges = (...ranges) => this.ranges.validate(...ranges)
     kernel.unhooked.inputs = () =>
       new Inputs({
         clock: init.clock,
@@ -130,7 +129,7 @@ export class Queries implements Module {
   index(given: string | ActorClass, index: string, version?: number): IndexClient {
     const nextId = (): string => `${this.#parts.mesh.boot} ${this.#watches++}`
     return new IndexClient(
-      { ...this.#parts, ranges: this.ranges },
+      { ...this.#parts, ranges: this.#ranges },
       inVersion(queriedIndex(this.#parts.types, given, index), version),
       nextId,
     )
@@ -201,6 +200,17 @@ export class Queries implements Module {
     if (hosts.length !== 1) return
     await pollUntil(clock, () => !this.migrator.isBusy, FINISH_MS, closed)
     await within(clock, this.replicas.catchUp(), FINISH_MS, undefined)
+  }
+
+  guardOf(info: TypeInfo): Guard | undefined {
+    const indexes = indexesOf(info)
+    if (indexes.length === 0) return undefined
+    return indexGuard(indexes, (...claim) => outside(() => this.#unique.claim(...claim)))
+  }
+
+  host(parts: HostParts): HostModule {
+    this.#feed.tails = new JournalTails(parts)
+    return this.#feed.tails
   }
 
   registryChanged(): void {

@@ -22,6 +22,7 @@ import type { IndexStatus } from '../../api/indexes.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { log, name, singleActor } from '../../driver/registry-shapes.ts'
 import type { Position, Selection } from '../../kernel/messages/selection.ts'
+import { type Attempt, attempt } from '../../kernel/messages/transaction-frames.ts'
 
 /** A writer holds a {@link TAIL} with `after` for at most this long. So a reader soon notices that it is cut off. */
 export const TAIL_WAIT_MS = 3000
@@ -248,7 +249,77 @@ export interface ReadRange {
   readonly selection: Selection
 }
 
-export const readRange = object<ReadRange>({ index: name, definition: optional(name), selection })
+const indexVersion = { index: name, definition: optional(name) }
+const readRange = object<ReadRange>({ ...indexVersion, selection })
+
+// A transaction carries the following as bytes (kernel/transaction/ranges.ts).
+
+/** The `table` for which a transaction wants the rows of the actors that it has changed. */
+export const indexOfRange = object<Omit<ReadRange, 'selection'>>(indexVersion)
+
+/** Where the logs of a type's hosts stood before a read (range-reads.ts). */
+export interface Marks {
+  /** A digest of the peers that the reader has known. */
+  readonly membership: string
+  /** One for each host, in the order of their boots. */
+  readonly positions: readonly number[]
+}
+
+/** A query that an attempt has made. */
+export interface RangeRead {
+  readonly type: string
+  readonly range: ReadRange
+  readonly marks: Marks
+}
+
+export const rangeRead = object<RangeRead>({
+  type: name,
+  range: readRange,
+  marks: object<Marks>({ membership: name, positions: list(count) }),
+})
+
+/** The sortable keys whose rows a change of one actor moves in one index. `updated`: only the value changes. */
+export type IndexMoves = readonly [
+  index: string,
+  definition: string,
+  addedOrRemoved: readonly string[],
+  updated: readonly string[],
+]
+
+/** In an index that is not listed with its definition, any row of the actor may move. */
+export type RowMoves = readonly IndexMoves[]
+
+export const rowMoves = list(tuple<IndexMoves>(text(), text(), list(text()), list(text())))
+
+export interface MarkRequest extends Pick<Marks, 'membership'> {
+  /** No later boot of the peer may answer in its place. */
+  readonly boot: BootId
+  readonly type: string
+}
+
+/** To each host of a type, before a transaction reads an index: the position in its log of the rows that move. */
+export const MARK = requestType(
+  'mark',
+  object<MarkRequest>({ boot: text<BootId>(), type: text(), membership: text() }),
+  count,
+)
+
+export interface UnmovedRequest extends Pick<MarkRequest, 'boot' | 'type'> {
+  readonly attempt: Attempt
+  readonly reads: readonly (readonly [range: ReadRange, mark: number])[]
+}
+
+/** To the same hosts, at the commit: true if no other call has moved a row in these ranges since their marks. */
+export const UNMOVED = requestType(
+  'unmoved',
+  object<UnmovedRequest>({
+    boot: text<BootId>(),
+    type: text(),
+    attempt,
+    reads: list(tuple(readRange, count)),
+  }),
+  flag,
+)
 
 export const QUERY = requestType(
   'query',

@@ -21,25 +21,29 @@
 
 import { hash } from 'node:crypto'
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import type { RowMoves } from '../../../checkpoint/records/task-queue.ts'
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
-import type { MoveLogs, PreparedBy } from '../../kernel/activation/services.ts'
+import { IndexNotReadyError } from '../../api/errors.ts'
+import { type Attempt, compareAges, nameOfAttempt } from '../../kernel/messages/transaction-frames.ts'
+import { LEASE_MS } from '../../kernel/transaction/limits.ts'
+import type { Ranges, TentativeState } from '../../kernel/transaction/ranges.ts'
+import { eraOf } from './cursor.ts'
+import { encodeEntries, entriesIn } from './index-entries.ts'
+import { indexesOf } from './indexes.ts'
+import { ANSWER_MS, type QueryParts } from './parts.ts'
 import {
-  type Attempt,
-  compareAges,
+  indexOfRange,
   MARK,
   type MarkRequest,
   type Marks,
-  nameOfAttempt,
-  type RangeRead,
+  type RowMoves,
+  rangeRead,
+  rowMoves,
   UNMOVED,
   type UnmovedRequest,
-} from '../../kernel/messages/transaction-frames.ts'
-import { LEASE_MS } from '../../kernel/transaction/limits.ts'
-import { eraOf } from './cursor.ts'
-import { ANSWER_MS, type QueryParts } from './parts.ts'
+} from './query-requests.ts'
 import { movesFrom } from './row-moves.ts'
 import { ANY_ROW, affects } from './selection.ts'
 
@@ -52,7 +56,8 @@ interface LoggedMove {
   readonly position: number
   readonly name: string
   readonly moves: RowMoves
-  readonly prepared: PreparedBy | undefined
+  /** Set if an attempt has only prepared the change. */
+  readonly prepared: { readonly attempt: Attempt; readonly isAborted: Promise<boolean> } | undefined
   readonly bytes: number
   /** On the monotonic clock. */
   readonly loggedAt: number
@@ -84,7 +89,7 @@ const hostsOf = (registry: RegistryState, type: string): readonly BootId[] =>
     .map(({ boot }) => boot)
     .sort()
 
-export class RangeReads implements MoveLogs {
+export class RangeReads implements Ranges {
   readonly #parts: QueryParts
   /** By type, while transactions read its indexes. Changes of other types cost nothing. */
   readonly #logs = new Map<string, MoveLog>()
@@ -107,8 +112,8 @@ export class RangeReads implements MoveLogs {
     return { membership, positions: await Promise.all(hostsOf(mesh.registry!, type).map(ask)) }
   }
 
-  /** True if no other call has moved a row in these ranges since they were read. Rejects if that cannot be known. */
-  async validate(attempt: Attempt, ranges: readonly RangeRead[], timeoutMs: number): Promise<boolean> {
+  async validate(attempt: Attempt, encoded: readonly Uint8Array[], timeoutMs: number): Promise<boolean> {
+    const ranges = encoded.map((each) => rangeRead(decode(each)))
     const { mesh, requests } = this.#parts
     const hasSameHosts = (): boolean =>
       ranges.every(({ type, marks }) => marks.membership === membershipOf(mesh.registry!, type))
@@ -130,20 +135,57 @@ export class RangeReads implements MoveLogs {
 
   // At a host
 
+  /** Throws IndexNotReadyError. */
+  rowsOf(
+    actor: ActorKey,
+    table: Uint8Array,
+    { state, isChanged, attribution }: TentativeState,
+  ): Uint8Array | undefined {
+    if (state === undefined) return encodeEntries(new Map())
+    const type = typeOfActor(actor)
+    const { index, definition } = indexOfRange(decode(table))
+    const declared = indexesOf(this.#parts.types.find(type)).find(
+      (each) => each.name === index && each.definition === (definition ?? each.definition),
+    )
+    if (declared === undefined && isChanged)
+      throw new IndexNotReadyError(
+        `the transaction reads ${type}.indexes.${index}, and changes ${actor}, whose host lacks that index, or has another version of it. Try it again when the deployment has reached all hosts`,
+      )
+    const entries = declared && entriesIn(declared, state, nameOfActor(actor), attribution)
+    return entries instanceof Map ? encodeEntries(entries) : undefined
+  }
+
+  movesBetween(
+    actor: ActorKey,
+    before: object | undefined,
+    after: object | undefined,
+  ): Uint8Array | undefined {
+    const moves = movesFrom(this.#parts, actor, before)(after)
+    return moves && encode(moves)
+  }
+
+  prepared(actor: ActorKey, moves: Uint8Array, attempt: Attempt, isAborted: Promise<boolean>): void {
+    this.#add(actor, rowMoves(decode(moves)), { attempt, isAborted })
+  }
+
+  replaced(actor: ActorKey): void {
+    this.#add(actor, ANY_ROW)
+  }
+
   observe(actor: ActorKey, log: ActorLog, isConversion = false): (() => void) | undefined {
     if (this.#logs.size === 0 || this.#logOf(typeOfActor(actor)) === undefined) return undefined
     if (log.taskQueue.prepared?.moves) return undefined // They were added at the prepare.
     if (!isConversion && log.version !== this.#parts.types.find(typeOfActor(actor))?.version)
-      return () => this.add(actor, ANY_ROW)
+      return () => this.replaced(actor)
     const before = log.absence || log.isBeingCreated ? undefined : log.state
     const movesTo = movesFrom(this.#parts, actor, before, isConversion)
     return () => {
       const moves = movesTo(log.absence ? undefined : log.state)
-      if (moves !== undefined) this.add(actor, moves)
+      if (moves !== undefined) this.#add(actor, moves)
     }
   }
 
-  add(actor: ActorKey, moves: RowMoves, prepared?: PreparedBy): void {
+  #add(actor: ActorKey, moves: RowMoves, prepared?: LoggedMove['prepared']): void {
     const log = this.#logOf(typeOfActor(actor))
     if (log === undefined) return
     const keys = moves.flatMap(([, , addedOrRemoved, updated]) => [...addedOrRemoved, ...updated])

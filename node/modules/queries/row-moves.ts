@@ -3,12 +3,14 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { encode } from '../../../checkpoint/records/codec.ts'
-import type { IndexMoves, RowMoves } from '../../../checkpoint/records/task-queue.ts'
 import { capabilityAt } from '../../../mesh/capabilities.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
+import { storedEntries } from './index-entries.ts'
 import type { Entries, IndexInfo } from './indexes.ts'
+import { indexesOf } from './indexes.ts'
 import type { QueryParts } from './parts.ts'
+import type { IndexMoves, RowMoves } from './query-requests.ts'
 
 /** Of one index. A change that moves more counts as moving all rows, so that prepared entries and logs stay small. */
 const MOST_KEYS = 1000
@@ -28,9 +30,9 @@ export function movesFrom(
   isConversion = false,
 ): MovesTo {
   const type = typeOfActor(actor)
-  const indexes = parts.types.find(type)?.indexes ?? []
+  const indexes = indexesOf(parts.types.find(type))
   const entriesOf = (index: IndexInfo, state: object | undefined): Entries | Error =>
-    state ? parts.shapes.entries(index, actor, state) : new Map()
+    state ? storedEntries(parts.shapes, index, actor, state) : new Map()
   const had = indexes
     .map((index) => entriesOf(index, before))
     .map((its) => (isConversion && its instanceof Error ? new Map() : its))
@@ -61,7 +63,7 @@ function movesIn({ name, definition }: IndexInfo, had: Entries | Error, has: Ent
 
 /** False during a deployment that adds or changes an index. Another host then makes rows that this one cannot predict. */
 function hasAllIndexes({ mesh, types }: QueryParts, type: string): boolean {
-  const own = types.find(type)?.indexes.map(({ name, definition }) => [name, definition]) ?? []
+  const own = indexesOf(types.find(type)).map(({ name, definition }) => [name, definition])
   return liveHostsOf(mesh.registry!, type).every((host) =>
     Object.entries(capabilityAt(host, type)?.indexes ?? {}).every((its) =>
       own.some((each) => isDeepStrictEqual(each, its)),

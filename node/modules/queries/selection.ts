@@ -9,11 +9,10 @@
 //
 // One actor can have the same rest under two prefixes, as an article has under two tags. Then the prefixes decide.
 
-import type { RowMoves } from '../../../checkpoint/records/task-queue.ts'
 import type { IndexRow } from '../../api/indexes.ts'
 import type { Position, Selection } from '../../kernel/messages/selection.ts'
 import { END, patternOf, sortable } from './index-keys.ts'
-import type { ReadRange } from './query-requests.ts'
+import type { ReadRange, RowMoves } from './query-requests.ts'
 
 /** The rests with `from` ≤ rest < `to`. */
 export interface Span {

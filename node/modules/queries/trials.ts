@@ -10,9 +10,10 @@ import { failsBroadly, liveHostsOf, migrationOf } from '../../../mesh/registry/m
 import type { Stored } from '../../kernel/execute/migration.ts'
 import { isReserved } from '../../kernel/type/reserved.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import { rowsOf } from './index-entries.ts'
 import type { IndexService } from './index-service.ts'
+import { indexesOf } from './indexes.ts'
 import type { QueryParts } from './parts.ts'
-import { rowsOf } from './rows.ts'
 import { someStates, statesOf } from './some-states.ts'
 
 /** Enough to tell a tenth from a hundredth, and done in about a second. */
@@ -45,7 +46,7 @@ export class Trials {
     this.#parts = parts
     this.#indexes = indexes
     const tried = parts.types.all.filter(
-      ({ name, version, indexes }) => !isReserved(name) && version + indexes.length > 0,
+      (info) => !isReserved(info.name) && info.version + indexesOf(info).length > 0,
     )
     const at = Number.NEGATIVE_INFINITY
     this.#trials = new Map(
@@ -76,11 +77,12 @@ export class Trials {
   }
 
   /** False if there is nothing to try, or the only host runs the real thing on all states anyway. */
-  #meetsOldStates({ name, version, indexes }: TypeInfo): boolean {
+  #meetsOldStates(info: TypeInfo): boolean {
+    const { name, version } = info
     const registry = this.#parts.mesh.registry!
     const migration = migrationOf(registry, name)
     if (migration === undefined || liveHostsOf(registry, name).length === 1) return false
-    return indexes.length > 0 || migration.version !== version || migration.phase !== 'done'
+    return indexesOf(info).length > 0 || migration.version !== version || migration.phase !== 'done'
   }
 
   #failsInMesh({ name }: TypeInfo): boolean {
@@ -142,7 +144,7 @@ export class Trials {
       ? stored
       : await shapes.preview(info, actor, stored).catch((error: Error) => error)
     if (present instanceof Error) return present.message
-    return info.indexes
+    return indexesOf(info)
       .map((index) => rowsOf(shapes, index, actor, present.state)[1])
       .find((rows) => typeof rows === 'string')
   }

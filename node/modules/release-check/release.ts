@@ -33,6 +33,7 @@ import { checkJobs } from '../jobs/declared-jobs.ts'
 import { KeyValue } from '../kv/kv.ts'
 import { entriesIn } from '../queries/index-entries.ts'
 import { makeIndexRef } from '../queries/index-ref.ts'
+import { declaredIndexes, indexesOf } from '../queries/indexes.ts'
 import { type Problem, type Trial, unendedMigration } from './findings.ts'
 import { digestOf, digestsOf, type Outline, outlineOf } from './rows.ts'
 
@@ -73,7 +74,7 @@ export class Release {
   /** `only`: the types to check; all if it is empty. Throws BadInputError if no peer would start with these classes. */
   constructor(app: App, only: readonly string[]) {
     this.#app = app
-    this.#types = new ActorTypes(app.actors)
+    this.#types = new ActorTypes(app.actors, [declaredIndexes])
     this.#isChecked = (type) => !isReserved(type) && (only.length === 0 || only.includes(type))
     const services = () => {
       this.#wantsServices = true
@@ -273,7 +274,7 @@ function* workOf(actor: ActorKey, { taskQueue, state, absence }: Replayed): Iter
 
 function withRows(info: TypeInfo, state: object, trial: Trial): Trial {
   const problems = [...trial.problems]
-  const rows = info.indexes.flatMap((index) => {
+  const rows = indexesOf(info).flatMap((index) => {
     const entries = entriesIn(index, state, nameOfActor(trial.actor), {})
     if (!(entries instanceof Error)) {
       const taken = index.isUnique ? Array.from(entries.keys(), digestOf) : []

@@ -17,6 +17,7 @@ import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { actorsIn } from '../past/backup/backed-up-actors.ts'
 import { entriesIn } from '../queries/index-entries.ts'
 import type { Entries } from '../queries/indexes.ts'
+import { indexesOf } from '../queries/indexes.ts'
 
 /** What a release declares, by type. */
 export type Outline = readonly {
@@ -32,10 +33,10 @@ export type Outline = readonly {
 export const outlineOf = (types: readonly TypeInfo[]): Outline =>
   types
     .filter(({ name }) => !isReserved(name))
-    .map(({ name: type, version, indexes }) => ({
-      type,
-      version,
-      indexes: indexes.map(({ name, definition, isUnique }) => ({ name, definition, isUnique })),
+    .map((info) => ({
+      type: info.name,
+      version: info.version,
+      indexes: indexesOf(info).map(({ name, definition, isUnique }) => ({ name, definition, isUnique })),
     }))
 
 /** The rows of one actor in one index. */
@@ -78,7 +79,7 @@ export async function* runningRows(
       .map(({ type, version }) => ({ type, version })),
   }
 
-  const indexed = new Set(wanted.filter((type) => types.find(type)?.indexes.length))
+  const indexed = new Set(wanted.filter((type) => indexesOf(types.find(type)).length > 0))
   if (indexed.size === 0) return
   const converted = new Set(migrations.flatMap(({ type, phase }) => (phase === 'done' ? type : [])))
   // The constructor of a class with isolation costs a thread, so it runs only where it may be needed.
@@ -99,7 +100,7 @@ export async function* runningRows(
     const info = types.find(typeOfActor(actor))!
     const state = await stateOf(info, actor, stored)
     if (state === undefined) continue
-    const rows = info.indexes.flatMap((index) => {
+    const rows = indexesOf(info).flatMap((index) => {
       const entries = entriesIn(index, state, nameOfActor(actor), {})
       return entries instanceof Error ? [] : [digestsOf(index.name, entries)]
     })

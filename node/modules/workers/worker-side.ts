@@ -20,6 +20,7 @@ import { UnfitState } from '../../kernel/execute/migration.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { ActorTypes } from '../../kernel/type/known-types.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import { declaredIndexes } from '../queries/indexes.ts'
 import { moved, ownOutput, type ToWorker, takeClaim } from './messages.ts'
 import { type Line, PeerProxy } from './peer-proxy.ts'
 import { readingObject } from './reading-object.ts'
@@ -60,7 +61,7 @@ export class WorkerSide {
   constructor({ start, classes, services, module, post, ask, clock }: WorkerSideInit) {
     this.#post = post
     this.#isReader = start.isReader
-    const types = new ActorTypes(classes)
+    const types = new ActorTypes(classes, [declaredIndexes])
     const info = findClass(types, start.type, module)
     this.#info = info
     this.#peer = new PeerProxy({ types, info, post, ask, clock })

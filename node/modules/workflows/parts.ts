@@ -4,13 +4,13 @@ import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { Work } from '../../../mesh/registry/types.ts'
 import type { Origin } from '../../api/running-call.ts'
 import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
+import { checkChange } from '../../kernel/activation/guarded-changes.ts'
 import { type EndPoisonCheck, quarantinedError } from '../../kernel/activation/poison-checks.ts'
 import { type CallScopeInit, ownScope } from '../../kernel/call/scope.ts'
 import { type Invocation, type Outcome, versionOf } from '../../kernel/execute/executor.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { sleep } from '../../ports/timing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
-import { checkChange } from '../queries/index-checks.ts'
 
 /** How often a workflow that is quarantined asks whether its pause is over. */
 const QUARANTINE_POLL_MS = 1000
@@ -37,7 +37,7 @@ export async function invoke(
   return running
 }
 
-/** A function whose change the indexes refuse counts as having thrown. Call `endClaim` after the record, or instead of it. */
+/** A function whose change a guard refuses counts as having thrown. Call `endClaim` after the record, or instead of it. */
 export async function checked(
   parts: CompanionParts,
   work: Omit<Origin, 'actor'>,

@@ -6,16 +6,14 @@
 import { Batcher, type BlockLog, type RecordSource } from '../../../../checkpoint/records/batcher.ts'
 import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
 import type { Base, EncodedRecord, RecordPart } from '../../../../checkpoint/records/records.ts'
-import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
+import type { ActorKey, BootId, LogKey } from '../../../../mesh/ids.ts'
 import type { JournalClass } from '../../../../mesh/log-types.ts'
 import { classKey, sameClass } from '../../../../mesh/registry/class.ts'
 import { isBeforeErasure, isDoomed } from '../../../../mesh/registry/erasure.ts'
 import { blockAppended } from '../../../api/channels.ts'
 import { Fenced, type MeshHandle, type OpenJournal } from '../../../driver/mesh-handle.ts'
-import type { Mention, Tail } from '../../../modules/queries/query-requests.ts'
-import { RecentRecords } from '../../../modules/queries/recent-records.ts'
 import type { Clock } from '../../../ports/ports.ts'
-import { Backoff, Signal, sleep, within } from '../../../ports/timing.ts'
+import { Backoff, sleep, within } from '../../../ports/timing.ts'
 import { erasesHistory } from '../../type/reserved.ts'
 import type { RecordCache } from '../read/record-cache.ts'
 import { DeletionReport } from './deletion-report.ts'
@@ -46,6 +44,8 @@ export interface Watermark {
   readonly stalled: readonly LogKey[]
 }
 
+type BlockListener = (journal: LogKey, blockNumber: number, parts: readonly RecordPart[]) => void
+
 type Placed = Pick<Link, 'journal' | 'blocks'>
 
 /** The journal functions that the actors of one class share. */
@@ -71,10 +71,6 @@ interface Written extends BlockLog {
   bytes: number
   /** Those of the blocks that are formed and not acknowledged, oldest first. */
   readonly stamps: number[]
-  /** By type: the acknowledged length up to its last record. */
-  readonly ofType: Map<string, number>
-  /** By type, once a reader of its changes has asked. */
-  readonly recent: Map<string, RecentRecords>
 }
 
 export class JournalWriter {
@@ -85,8 +81,7 @@ export class JournalWriter {
   readonly #confirming = new Map<string, Promise<void>>()
   readonly #rolled = new Set<() => void>()
   readonly #written = new Map<LogKey, Written>()
-  /** By type, for the readers of its changes. */
-  readonly #recorded = new Map<string, Signal>()
+  readonly #listeners: BlockListener[] = []
   #stopped = false
 
   constructor(init: JournalWriterInit) {
@@ -151,26 +146,9 @@ export class JournalWriter {
     return this.#written.get(journal)?.acknowledged ?? (isOwn ? 0 : undefined)
   }
 
-  /** Like {@link acknowledged}, and how much of that has records of the type. */
-  tail(journal: LogKey, type: string): Tail | undefined {
-    const length = this.acknowledged(journal)
-    return length === undefined
-      ? undefined
-      : { length, ofType: this.#written.get(journal)?.ofType.get(type) ?? 0 }
-  }
-
-  /** The last acknowledged record of each actor of the type, from that block on. Undefined if only the journal can tell. */
-  recent(journal: LogKey, type: string, from: number): readonly Mention[] | undefined {
-    const { recent, ofType } = this.#written.get(journal) ?? {}
-    if (recent?.has(type) === false) recent.set(type, new RecentRecords(type, ofType!.get(type) ?? 0))
-    return recent?.get(type)?.since(from)
-  }
-
-  /** Resolves when the next record of the type is acknowledged, or after `ms`. */
-  nextRecord(type: string, ms: number): Promise<void> {
-    const recorded = this.#recorded.get(type) ?? new Signal(this.#init.clock)
-    this.#recorded.set(type, recorded)
-    return recorded.wait(ms)
+  /** The listener hears of each block of this boot, right after its acknowledgement. It must not throw. */
+  onAcknowledged(listener: BlockListener): void {
+    this.#listeners.push(listener)
   }
 
   /** Only a journal that has ended can be compacted. */
@@ -233,8 +211,6 @@ export class JournalWriter {
       stamps: [],
       acknowledged: 0,
       bytes: 0,
-      ofType: new Map(),
-      recent: new Map(),
     }
     this.#written.set(journal.key, written)
     return written
@@ -260,11 +236,7 @@ export class JournalWriter {
     written.stamps.shift()
     written.acknowledged = Math.max(written.acknowledged, blockNumber + 1)
     this.#init.records.written(journal.key, blockNumber, parts)
-    for (const type of new Set(parts.map(({ actor }) => typeOfActor(actor)))) {
-      written.ofType.set(type, written.acknowledged)
-      written.recent.get(type)?.add(blockNumber, parts)
-      this.#recorded.get(type)?.raise()
-    }
+    for (const listener of this.#listeners) listener(journal.key, blockNumber, parts)
     return blockNumber
   }
 
@@ -309,7 +281,6 @@ export class JournalWriter {
   stop(): void {
     this.#stopped = true
     for (const batcher of this.#batchers) batcher.stop()
-    for (const recorded of this.#recorded.values()) recorded.raise()
     for (const wake of [...this.#rolled]) wake()
   }
 

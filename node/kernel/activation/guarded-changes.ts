@@ -1,0 +1,107 @@
+// Shows a change to the guards of its class (guards.ts), and takes their claims.
+
+import { decodePatch } from '../../../checkpoint/records/codec.ts'
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { Origin } from '../../api/running-call.ts'
+import { stateAfter } from '../draft/draft.ts'
+import { isSend } from './callers.ts'
+import type { Claim, Claimant, EndClaim, ProposedChange } from './guards.ts'
+import { hasCaller, type Job } from './jobs.ts'
+import type { ActorParts } from './live-actor-init.ts'
+import { blamedFor } from './poison-checks.ts'
+
+/** Undefined if the change needs no claim. Otherwise it may be recorded once this resolves, in the same turn of its actor. */
+type Claiming = Promise<EndClaim> | undefined
+
+/** What is blamed if a guard runs code of the app, and that code ends the host. */
+type Work = Omit<Origin, 'actor'>
+
+/** Throws if a guard refuses the change. */
+export function claimsFor(
+  { entry, info, services }: Pick<ActorParts, 'entry' | 'info' | 'services'>,
+  { method, args }: Work,
+  change: Omit<ProposedChange, 'actor' | 'attribution'>,
+): readonly Claim[] {
+  const actor = entry.key
+  const strayed = (error: unknown) => services.strayed(entry, error)
+  const proposed = { ...change, actor, attribution: { origin: { actor, method, args }, strayed } }
+  return services.guardsOf(info).flatMap((guard) => guard.check(proposed) ?? [])
+}
+
+/** Takes all claims, one after the other, or none. */
+export function takeClaims([first, ...others]: readonly Claim[], claimant: Claimant): Claiming {
+  const taking = first?.take(claimant)
+  if (others.length === 0) return taking
+  if (taking === undefined) return takeClaims(others, claimant)
+  return taking.then(async (endFirst): Promise<EndClaim> => {
+    try {
+      const endOthers = await takeClaims(others, claimant)
+      return (log) => {
+        endFirst(log)
+        endOthers?.(log)
+      }
+    } catch (error) {
+      endFirst(undefined)
+      throw error
+    }
+  })
+}
+
+/** A change that is to become the next record of a live actor. */
+interface NextChange extends Claimant, Pick<ProposedChange, 'onCost'> {
+  /** Only the record of a call creates a provisional actor. */
+  readonly by: 'call' | 'hook' | 'workflow'
+  readonly work: Work
+  readonly patches: Uint8Array | undefined
+  readonly taskQueue: readonly TaskQueueChange[]
+}
+
+/** Throws or rejects if a guard refuses the change. An actor can always be deleted. */
+export function checkChange(parts: ActorParts, change: NextChange): Claiming {
+  const { info, log, services } = parts
+  const { by, work, patches, taskQueue, onCost } = change
+  if (services.guardsOf(info).length === 0 || taskQueue.some(([kind]) => kind === 'deleted')) return undefined
+  const creates = log.absence === 'provisional' && by === 'call'
+  if (!creates && (log.absence !== undefined || patches === undefined)) return undefined
+  const patch = patches && decodePatch(patches, services.makeRef)
+  const [before, after] = [creates ? undefined : log.state, stateAfter(log.state, patch)]
+  const next = patches && { log, patches, patch }
+  return takeClaims(claimsFor(parts, work, { before, after, isOfHook: by === 'hook', onCost, next }), change)
+}
+
+/** The same for the change of a call. Sets `job.endClaim`. */
+export function checkCall(
+  parts: ActorParts & { readonly isOver: () => boolean },
+  job: Job,
+  patches: Uint8Array | undefined,
+  taskQueue: readonly TaskQueueChange[] = [],
+  partners?: readonly string[],
+): Promise<void> | undefined {
+  const { isOver, services } = parts
+  const isWanted = (): boolean => {
+    if (services.clock.now() >= job.deadline) job.cancellation.cancel() // [cancel-when-nobody-waits]
+    return !isOver() && !job.cancellation.isCancelled
+  }
+  const isPatient =
+    !hasCaller(job) || isSend(job.frame.id) || job.isEntered === true || job.checkpoints !== undefined
+  const since = services.clock.now()
+  try {
+    return checkChange(parts, {
+      by: 'call',
+      work: blamedFor(job.frame),
+      patches,
+      taskQueue,
+      isWanted,
+      isPatient,
+      partners,
+      awaitMove: () => Object.assign(job, { awaitsMove: true }),
+      onCost: (ms) => {
+        job.costMs += ms
+      },
+    })?.then((end) => {
+      job.endClaim = end
+    })
+  } finally {
+    job.costMs += services.clock.now() - since // A quick method can have a slow guard.
+  }
+}
