@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { CHANGE_KINDS } from '../checkpoint/records/task-queue.ts'
 import { isRelayable, type MeshMessage } from '../mesh/messages.ts'
 import { PROTOCOL_VERSION } from '../node/net/transport/handshake.ts'
 import { commands, messages } from '../node/net/transport/schemas.ts'
@@ -63,10 +64,11 @@ test.each([
   ['handshake message', read('node/net/transport/handshake.ts'), /^ {2}(\w+): \{.*\},$/gm],
   ['answer', unionIn('node/kernel/messages/frames.ts', 'Answer'), KINDS],
   ['request', sourcesIn('node').join('\n'), /= requestType\(\s*'(\w+)'/g],
-  ['task queue change', read('checkpoint/records/task-queue.ts'), /readonly \['(\w+)'/g],
+  ['task queue change', CHANGE_KINDS.join(' '), /(\w+)/g],
+  ['change of workflows', read('node/modules/workflows/workflow-table.ts'), /readonly \['(\w+)'/g],
 ])('the table of each %s', (title, source, pattern) => {
   const kinds = [...source.matchAll(pattern)].map((match) => match[1]!)
-  expect(kinds.length).toBeGreaterThan(3)
+  expect(kinds.length).toBeGreaterThan(2)
   expect(firstCells(title)).toEqual([...new Set(kinds)].sort())
 })
 

@@ -782,7 +782,7 @@ export class ActorLog implements RecordSource {
     const wakeAt = this.wakeAt ?? (isBusy ? undefined : wakeTimeOf(taskQueue.dueAt)) // [record-says-when-due]
     const tally = this.#tally && this.#durable < this.#tally.sequence ? this.#tally.tally : undefined
     if ((wakeAt ?? tally ?? absence ?? changedAt) === undefined && !isHalted) return undefined
-    const hasWorkflows = wakeAt !== undefined && this.taskQueue.workflows.openNames().length > 0
+    const hasWorkflows = wakeAt !== undefined && taskQueue.sections.dueAt !== undefined
     return {
       wakeAt,
       tally,

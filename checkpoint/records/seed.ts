@@ -7,7 +7,7 @@
 // - [seed-outlasts-restore] A seed is stored with its work, or follows from the seed of the work that has caused it. It
 //   never depends on the owner that runs the work.
 
-import { count, object, optional, text } from '../shapes.ts'
+import { count, object, oneOf, optional, text } from '../shapes.ts'
 
 export interface Seed {
   /** A hash. Empty in a call of an app, whose call ID stands for it: most never need one. */
@@ -29,5 +29,9 @@ export const seed = object<Seed>({
   throws: optional(count),
   key: optional(text(MAX_SEED_ID)),
 })
+
+/** A restore has brought the work back, whose further calls may have run before. `long ago`: their keys may have expired. */
+export type Restored = 'lately' | 'long ago'
+export const restored = optional(oneOf<Restored>('lately', 'long ago'))
 
 export const afterThrow = (before: Seed): Seed => ({ ...before, throws: (before.throws ?? 0) + 1 })

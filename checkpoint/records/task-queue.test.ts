@@ -1,19 +1,26 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { logKey, parseActorKey } from '../../mesh/ids.ts'
+import { actorCaller, logKey, parseActorKey } from '../../mesh/ids.ts'
 import { ActorLog } from './actor-log.ts'
 import { CallTable } from './call-table.ts'
 import { decode, encode } from './codec.ts'
 import type { ActorEpoch } from './journal-inventory.ts'
 import { cut, encodeBlock } from './records.ts'
 import { replay } from './replay.ts'
-import { numbersFrom, TaskQueue, type TaskQueueChange } from './task-queue.ts'
+import { TaskQueue, type TaskQueueChange } from './task-queue.ts'
 
 const life: ActorEpoch = { actor: parseActorKey('T/x'), incarnation: 1, epoch: 3 }
 const target = parseActorKey('T/y')
 const bytes = new Uint8Array([1, 2])
 const J = logKey('J')
 
+const progress = {
+  count: 1,
+  at: 1,
+  n: 5,
+  seedId: 's',
+  call: { caller: actorCaller(target, 1), n: 1, path: '' },
+}
 const traces = fc.constantFrom<[] | [Readonly<Record<string, string>>]>([], [{ traceparent: '00-1-2-01' }])
 const change: fc.Arbitrary<TaskQueueChange> = fc.oneof(
   fc
@@ -37,6 +44,16 @@ const change: fc.Arbitrary<TaskQueueChange> = fc.oneof(
   fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.nat(99)).map(([id, n]): TaskQueueChange => ['begun', id, n]),
   fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.nat(99)).map(([id, at]): TaskQueueChange => ['failed', id, at]),
   fc.constantFrom('a', 'b', 'c').map((id): TaskQueueChange => ['gone', id]),
+  fc.constantFrom<TaskQueueChange>(
+    ['threw', 1, 50],
+    ['entered', 'c', 4, undefined, 'm', bytes, 70, { id: 's', at: 1 }],
+    ['checkpoint', 'c', 80, progress],
+    ['checkpoint', 'c', 90, { ...progress, n: 0 }],
+    ['interrupted', 'c'],
+    ['ended', 'c'],
+    ['prepared', { attempt: 't', primary: target, tasks: [['gone', 'a']], method: 'm' }],
+    ['health', { failures: 1, haltedBy: '', kills: 0, countedCrashes: 0 }],
+  ),
 )
 
 const makeLog = (): ActorLog =>
@@ -49,6 +66,11 @@ const makeLog = (): ActorLog =>
     isGone: () => false,
     mark: () => {},
   })
+
+const contentsOf = (queue: TaskQueue) => [
+  [...queue.sends(), ...queue.alarms(), ...queue.calls()],
+  [queue.last, queue.bytes, queue.sendBytes, queue.prepared, queue.health],
+]
 
 describe('taskQueue', () => {
   test('[task-queue-replays]: a replay of deltas, or of a snapshot, gives the task queue that the live actor had', () => {
@@ -70,18 +92,11 @@ describe('taskQueue', () => {
           const again = TaskQueue.from(
             decode(encode(log.taskQueue.toData())) as ReturnType<TaskQueue['toData']>,
           )
-          expect(again.toData()).toEqual(log.taskQueue.toData())
-          expect(again.sendBytes).toBe(log.taskQueue.sendBytes)
+          expect(contentsOf(again)).toEqual(contentsOf(log.taskQueue))
         },
       ),
       { numRuns: 60 },
     )
-  })
-
-  test('[task-numbers-increase]: the numbers of an owner lie above those of every owner and every generation before it', () => {
-    const first = [numbersFrom(0, 1), numbersFrom(0, 2), numbersFrom(0, 4_000_000), numbersFrom(1, 1)]
-    expect([...first].sort((a, b) => a - b)).toEqual(first)
-    expect(Number.isSafeInteger(numbersFrom(63, 2 ** 22 - 1) + 2 ** 25 - 1)).toBe(true)
   })
 
   test('the first alarm is the one that is due first, in whatever order they were set', () => {

@@ -1,5 +1,6 @@
-// An actor's pending work: calls to other actors, calls to itself at a certain time, workflows, and commits. It is as durable as
-// the state, because it changes in the same records and is part of every snapshot.
+// An actor's pending work: calls to other actors, calls to itself at a certain time, calls that have not ended, commits, and the
+// work of modules (sections.ts). It is as durable as the state, because it changes in the same records and is part of every
+// snapshot. A snapshot stores it as the shortest list of changes that rebuilds it.
 //
 // - [task-queue-replays] The task queue after a record depends only on the task queue before it and on the record's
 //   changes, so a replay gives the task queue that the live actor had.
@@ -13,6 +14,7 @@
 
 import type { ActorKey } from '../mesh-types.ts'
 import {
+  anything,
   bytes,
   count,
   flag,
@@ -30,8 +32,8 @@ import {
 import { type CallId, callId, type FirstSend, firstSend } from './call-table.ts'
 import { kept } from './kept.ts'
 import { type CallKey, callKey } from './key-table.ts'
+import { type SectionChange, Sections, type SectionType } from './sections.ts'
 import { afterThrow, MAX_SEED_ID, type Seed, seed } from './seed.ts'
-import { type StepEntry, stepEntry, type WorkflowHead, WorkflowTable, workflowHead } from './workflows.ts'
 
 /** The caller's tracing context, as HTTP headers. */
 type Trace = Readonly<Record<string, string>>
@@ -86,6 +88,9 @@ interface AlarmExtras {
   /** That of the class for which the arguments are meant. Left out if there are none. */
   readonly version?: number | undefined
 }
+
+/** Of an alarm in a snapshot, unless they are 0. */
+type AlarmRuns = Partial<Pick<AlarmEntry, 'n' | 'failures'>>
 
 /** Milliseconds between two runs, or the times of a calendar. 0: it runs once. */
 export type Rhythm = number | readonly [cron: string, timeZone: string]
@@ -227,32 +232,21 @@ export type TaskQueueChange =
   | readonly ['failed', id: string, at: number, wasInterrupted?: boolean]
   /** The alarm has run, or was cancelled. */
   | readonly ['gone', id: string]
-  /** Adds a call, and replaces any other with its ID, whose progress it keeps. */
+  /** Adds a call, and replaces any other with its ID, whose progress it keeps. Only a snapshot has the last two items. */
   | readonly ['entered', ...entry: CallLine]
   | readonly ['checkpoint', id: string, until: number, progress: Progress]
   | readonly ['interrupted', id: string]
   | readonly ['ended', id: string]
-  /** Adds a workflow, or changes it. `drawn`: the number from which a new key was made. */
-  | readonly ['workflow', head: WorkflowHead, drawn?: number]
-  /** Adds a step to a workflow, or changes it. */
-  | readonly ['step', id: string, step: StepEntry]
-  /** Removes a workflow. */
-  | readonly ['finished', id: string]
   | readonly ['prepared', entry: PreparedEntry]
   /** Removes the prepared entry. If it was committed, its changes are in the same record. */
   | readonly ['resolved']
-  | readonly ['decided', ...decision: DecisionLine]
+  | readonly ['decided', sequence: number, attempt: string, participants: readonly ActorKey[], stamp: number]
   /** Removes a decision. */
   | readonly ['delivered', sequence: number]
   /** The actor ends with this record. */
   | readonly ['deleted', keepsName?: boolean]
+  | SectionChange
 
-type DecisionLine = readonly [
-  sequence: number,
-  attempt: string,
-  participants: readonly ActorKey[],
-  stamp: number,
-]
 type CallLine = readonly [
   id: string,
   n: number,
@@ -264,6 +258,8 @@ type CallLine = readonly [
   by?: CallId | undefined,
   ofStep?: true | undefined,
   version?: number | undefined,
+  progress?: Progress | undefined,
+  isInterrupted?: boolean,
 ]
 type SendLine = readonly [
   n: number,
@@ -281,30 +277,11 @@ type SetLine = readonly [
   method: string,
   args: Uint8Array,
   drawn: number,
-  extras?: AlarmExtras,
-]
-type AlarmLine = readonly [
-  id: string,
-  at: number,
-  every: Rhythm,
-  method: string,
-  args: Uint8Array,
-  n: number,
-  failures: number,
-  extras?: AlarmExtras,
+  extras?: AlarmExtras & AlarmRuns,
 ]
 
-/** The task queue as a snapshot stores it: the last number that was given, and the entries. */
-export type TaskQueueData = readonly [
-  last: number,
-  sends: readonly SendLine[],
-  alarms: readonly AlarmLine[],
-  calls?: readonly (readonly [isInterrupted: boolean, progress: Progress | undefined, ...CallLine])[],
-  workflows?: readonly (readonly [WorkflowHead, readonly StepEntry[]])[],
-  health?: Health | undefined,
-  decisions?: readonly DecisionLine[],
-  prepared?: PreparedEntry | undefined,
-]
+/** The task queue as a snapshot stores it: the last number that was given, and the changes that rebuild it. */
+export type TaskQueueData = readonly [last: number, changes: readonly TaskQueueChange[]]
 
 const name = text()
 /** Not only finite ones: a sum of very long intervals may be infinite. */
@@ -332,7 +309,9 @@ const sendExtras = optional(
   }),
 )
 const alarmExtras = optional(
-  object<AlarmExtras>({
+  object<AlarmExtras & AlarmRuns>({
+    n: optional(number),
+    failures: optional(count),
     trace,
     plannedAt: optional(time),
     seedId: optional(name),
@@ -343,20 +322,6 @@ const alarmExtras = optional(
 )
 const calendar = tuple<[string, string]>(name, name)
 const rhythm: Reader<Rhythm> = (value) => (typeof value === 'number' ? value : calendar(value))
-const send = [number, name, number, name, bytes, bytes, sendExtras]
-const alarm = [name, time, rhythm, name, bytes, number]
-const call = [
-  name,
-  number,
-  optional(callKey),
-  name,
-  bytes,
-  time,
-  seed,
-  optional(callId),
-  optional(oneOf(true)),
-  optional(count),
-]
 const progress = object<Progress>({
   count,
   at: time,
@@ -368,7 +333,13 @@ const progress = object<Progress>({
   ofAlarm: optional((value) => taskQueueChange(value)),
   isReplaced: optional(oneOf(true)),
 })
-const decision = [count, name, list(name), count]
+const callExtras = [
+  optional(callId),
+  optional(oneOf(true)),
+  optional(count),
+  optional(progress),
+  optional(flag),
+]
 const prepared = object<PreparedEntry>({
   attempt: name,
   primary: text<ActorKey>(),
@@ -377,56 +348,32 @@ const prepared = object<PreparedEntry>({
   method: name,
   moves: optional(bytes),
 })
-export const taskQueueData = tuple<TaskQueueData>(
-  number,
-  list(tuple(...send)),
-  list(tuple(...alarm, number, alarmExtras)),
-  optional(list(tuple(flag, optional(progress), ...call))),
-  optional(list(tuple(workflowHead, list(stepEntry)))),
-  optional(health),
-  optional(list(tuple(...decision))),
-  optional(prepared),
-)
 
 const CHANGES: { readonly [Kind in TaskQueueChange[0]]: Reader<TaskQueueChange> } = {
-  send: tuple(name, ...send),
+  send: tuple(name, number, name, number, name, bytes, bytes, sendExtras),
   threw: tuple(name, number, time, optional(flag)),
   answered: tuple(name, number),
-  set: tuple(name, ...alarm, alarmExtras),
+  set: tuple(name, name, time, rhythm, name, bytes, number, alarmExtras),
   begun: tuple(name, name, number),
   failed: tuple(name, name, time, optional(flag)),
   gone: tuple(name, name),
-  entered: tuple(name, ...call),
+  entered: tuple(name, name, number, optional(callKey), name, bytes, time, seed, ...callExtras),
   checkpoint: tuple(name, name, time, progress),
   interrupted: tuple(name, name),
   ended: tuple(name, name),
-  workflow: tuple(name, workflowHead, optional(number)),
-  step: tuple(name, name, stepEntry),
-  finished: tuple(name, name),
   prepared: tuple(name, prepared),
   resolved: tuple(name),
-  decided: tuple(name, ...decision),
+  decided: tuple(name, count, name, list(name), count),
   delivered: tuple(name, count),
   deleted: tuple(name, optional(flag)),
   health: tuple(name, health),
+  section: tuple(name, name, anything, optional(oneOf('visible', 'cancels'))),
 }
-const anyChange = tuple<TaskQueueChange>(oneOf(...Object.keys(CHANGES)))
+/** A module adds no kind: its changes are those of its section. */
+export const CHANGE_KINDS = Object.keys(CHANGES)
+const anyChange = tuple<TaskQueueChange>(oneOf(...CHANGE_KINDS))
 export const taskQueueChange: Reader<TaskQueueChange> = (value) => CHANGES[anyChange(value)[0]](value)
-
-/**
- * More sends and alarms than one owner has time for. If there were still more, they would only reach into the next
- * epoch's numbers.
- */
-const NUMBERS_PER_EPOCH = 2 ** 25
-/** More changes of owner than an actor will see, but few enough that 64 rescues of the registry fit into a safe integer. */
-const EPOCHS_PER_GENERATION = 2 ** 22
-
-/**
- * All numbers that an owner assigns are above this one [task-numbers-increase]. `generation`: rescues, each of which may
- * reuse epochs.
- */
-export const numbersFrom = (generation: number, epoch: number): number =>
-  (generation * EPOCHS_PER_GENERATION + epoch) * NUMBERS_PER_EPOCH
+export const taskQueueData = tuple<TaskQueueData>(number, list(taskQueueChange))
 
 /** The optional last item of an encoded entry, left out if no extra is set. */
 export const ending = <Extras extends object>(extras: Extras): [] | [Extras] =>
@@ -442,10 +389,11 @@ export const sendLine = ({ n, target, incarnation, method, args, init, ...extras
   ...ending(extras),
 ]
 
-const NO_WORKFLOWS = new WorkflowTable()
+const NO_SECTIONS: readonly SectionType[] = []
 const NO_DECISIONS: readonly Decision[] = []
 
 export class TaskQueue {
+  readonly sections: Sections
   #last = 0
   #sendBytes = 0
   #alarmBytes = 0
@@ -456,71 +404,49 @@ export class TaskQueue {
   #first: AlarmEntry | undefined
   #alarmList: readonly AlarmEntry[] | undefined
   #calls: Map<string, CallEntry> | undefined
-  #workflows: WorkflowTable | undefined
   #decisions = NO_DECISIONS
   #prepared: PreparedEntry | undefined
 
+  /** Other sections than `sections` stay unread [unread-section-is-kept]. */
+  constructor(sections = NO_SECTIONS) {
+    this.sections = new Sections(sections)
+  }
+
   static from(data: TaskQueueData | undefined): TaskQueue {
     const taskQueue = new TaskQueue()
-    if (data === undefined) return taskQueue
-    const [last, sends, alarms, calls = [], workflows = [], health, decisions = [], prepared] = data
-    taskQueue.#health = health
-    for (const line of sends) taskQueue.#send(line)
-    for (const [id, at, every, method, args, n, failures, extras] of alarms)
-      taskQueue.#alarm({ id, at, every, method, args, n, failures, ...extras })
-    for (const [isInterrupted, progress, ...line] of calls) taskQueue.#call(line, isInterrupted, progress)
-    for (const [head, steps] of workflows) {
-      taskQueue.apply(['workflow', head])
-      for (const step of steps) taskQueue.apply(['step', head.id, step])
-    }
-    for (const line of decisions) taskQueue.apply(['decided', ...line])
-    if (prepared) taskQueue.apply(['prepared', prepared])
-    taskQueue.#last = last
+    for (const change of data?.[1] ?? []) taskQueue.apply(change)
+    taskQueue.#raise(data?.[0] ?? 0)
     return taskQueue
   }
 
   /** Undefined if it was never used. */
   toData(): TaskQueueData | undefined {
-    const workflows = this.workflows.all().map(({ head, steps }) => [head, [...steps.values()]] as const)
-    const isUsed = this.#last > 0 || this.alarmCount > 0 || workflows.length > 0 || this.#health
-    if (!isUsed && !this.hasCommits) return undefined
-    const decisions = this.#decisions.map(
-      ({ sequence, attempt, participants, stamp }) => [sequence, attempt, participants, stamp] as const,
-    )
-    const calls = [...this.calls()].map(
-      ({ isInterrupted, progress, id, n, key, method, args, until, seed, by, ofStep, version }) =>
-        [isInterrupted, progress, id, n, key, method, args, until, seed, by, ofStep, version] as const,
-    )
-    return [
-      this.#last,
-      [...this.sends()].map(sendLine),
-      [...this.alarms()].map(({ id, at, every, method, args, n, failures, ...extras }) => [
-        id,
-        at,
-        every,
-        method,
-        args,
-        n,
-        failures,
-        ...ending(extras),
-      ]),
-      ...(this.hasCommits
-        ? ([calls, workflows, this.#health, decisions, this.#prepared] as const)
-        : calls.length + workflows.length > 0 || this.#health
-          ? ([calls, workflows, this.#health] as const)
-          : ([] as const)),
-    ]
+    const changes: TaskQueueChange[] = [...this.sections.snapshot()]
+    for (const send of this.sends()) changes.push(['send', ...sendLine(send)])
+    for (const { id, at, every, method, args, n, failures, ...extras } of this.alarms()) {
+      const runs = { ...(n > 0 && { n }), ...(failures > 0 && { failures }) }
+      changes.push(['set', id, at, every, method, args, 0, ...ending({ ...extras, ...runs })])
+    }
+    for (const { id, n, key, method, args, until, seed, by, ofStep, version, ...call } of this.calls()) {
+      const ofSnapshot = [call.progress, call.isInterrupted] as const
+      changes.push(['entered', id, n, key, method, args, until, seed, by, ofStep, version, ...ofSnapshot])
+    }
+    for (const { sequence, attempt, participants, stamp } of this.#decisions)
+      changes.push(['decided', sequence, attempt, participants, stamp])
+    if (this.#prepared) changes.push(['prepared', this.#prepared])
+    if (this.#health) changes.push(['health', this.#health])
+    return this.last > 0 || changes.length > 0 ? [this.last, changes] : undefined
   }
 
   /** The highest number given so far. */
   get last(): number {
-    return this.#last
+    return Math.max(this.#last, this.sections.last)
   }
   get health(): Health {
     return this.#health ?? HEALTHY
   }
   get hasOnlyAlarms(): boolean {
-    return this.sendCount + this.callCount + this.workflows.heads.length === 0 && !this.hasCommits
+    return this.sendCount + this.callCount + this.sections.size === 0 && !this.hasCommits
   }
   get prepared(): PreparedEntry | undefined {
     return this.#prepared
@@ -539,22 +465,19 @@ export class TaskQueue {
   get sendBytes(): number {
     return this.#sendBytes
   }
-  /** The number of sends, alarms, workflows and their steps. */
+  /** The number of sends, alarms, and entries of sections. */
   get size(): number {
-    return this.sendCount + this.alarmCount + (this.#workflows?.size ?? 0)
+    return this.sendCount + this.alarmCount + this.sections.size
   }
   /** Size of their arguments, results and errors. */
   get bytes(): number {
-    return this.#sendBytes + this.#alarmBytes + this.workflows.bytes + (this.#workflows?.otherBytes ?? 0)
+    return this.#sendBytes + this.#alarmBytes + this.sections.bytes
   }
   get alarmCount(): number {
     return this.#alarms?.size ?? 0
   }
   get callCount(): number {
     return this.#calls?.size ?? 0
-  }
-  get workflows(): Pick<WorkflowTable, 'heads' | 'bytes' | 'get' | 'all' | 'openNames'> {
-    return this.#workflows ?? NO_WORKFLOWS
   }
   /** Sends to one target are in the order in which they were added. */
   sends(): Iterable<SendEntry> {
@@ -598,15 +521,18 @@ export class TaskQueue {
    */
   get dueAt(): number {
     if (this.sendCount > 0) return 0
-    const times = this.workflows.openNames().map(({ dueAt = Infinity }) => dueAt)
-    return times.reduce((a, b) => Math.min(a, b), this.first()?.at ?? Infinity)
+    return Math.min(this.first()?.at ?? Infinity, this.sections.dueAt ?? Infinity)
   }
 
   apply(change: TaskQueueChange): void {
     switch (change[0]) {
       case 'send': {
-        const [, ...line] = change
-        this.#send(line)
+        const [, n, target, incarnation, method, args, init, extras] = change
+        this.#dropSend(n)
+        this.#sends ??= new Map()
+        this.#sends.set(n, { n, target, incarnation, method, args: kept(args), init: kept(init), ...extras })
+        this.#sendBytes += args.length + init.length
+        this.#raise(n)
         break
       }
       case 'threw': {
@@ -617,7 +543,7 @@ export class TaskQueue {
         break
       }
       case 'answered':
-        this.#drop(change[1])
+        this.#dropSend(change[1])
         break
       case 'set': {
         const [, id, at, every, method, args, drawn, extras] = change
@@ -645,11 +571,15 @@ export class TaskQueue {
       }
       case 'gone':
         this.#dropAlarm(change[1])
-        this.#alarmList = undefined
         break
       case 'entered': {
-        const [, ...line] = change
-        this.#call(line, false, this.call(line[0])?.progress)
+        const [, id, n, key, method, args, until, seed, by, ofStep, version, ...ofSnapshot] = change
+        const [progress = this.call(id)?.progress, isInterrupted = false] = ofSnapshot
+        const call = { id, n, key, method, args: kept(args), until, seed, by, ofStep, version }
+        this.#calls ??= new Map()
+        this.#calls.delete(id) // the newest comes last
+        this.#calls.set(id, { ...call, progress, isInterrupted })
+        this.#raise(n)
         break
       }
       case 'checkpoint': {
@@ -670,15 +600,6 @@ export class TaskQueue {
       case 'ended':
         this.#calls?.delete(change[1])
         break
-      case 'workflow':
-        this.#workflows ??= new WorkflowTable()
-        this.#workflows.set(change[1])
-        this.#raise(change[2] ?? 0)
-        break
-      case 'step':
-        this.#workflows?.setStep(change[1], change[2])
-        this.#raise(change[2].n)
-        break
       case 'prepared': {
         const { patches } = change[1]
         this.#prepared = { ...change[1], patches: patches && kept(patches) }
@@ -698,45 +619,12 @@ export class TaskQueue {
       case 'health':
         this.#health = change[1]
         break
-      case 'finished':
-        this.#workflows?.delete(change[1])
+      case 'section':
+        this.sections.apply(change)
     }
   }
 
-  #call(
-    [id, n, key, method, args, until, seed, by, ofStep, version]: CallLine,
-    isInterrupted: boolean,
-    progress: Progress | undefined,
-  ): void {
-    this.#calls ??= new Map()
-    this.#calls.delete(id) // the newest comes last
-    this.#calls.set(id, {
-      id,
-      n,
-      key,
-      method,
-      args: kept(args),
-      until,
-      seed,
-      by,
-      ofStep,
-      version,
-      isInterrupted,
-      progress,
-    })
-    this.#raise(n)
-  }
-
-  #send([n, target, incarnation, method, args, init, extras]: SendLine): void {
-    this.#drop(n)
-    this.#sends ??= new Map()
-    const copied = { args: kept(args), init: kept(init) }
-    this.#sends.set(n, { n, target, incarnation, method, ...copied, ...extras })
-    this.#sendBytes += args.length + init.length
-    this.#raise(n)
-  }
-
-  #drop(n: number): void {
+  #dropSend(n: number): void {
     const entry = this.#sends?.get(n)
     if (entry === undefined) return
     this.#sends?.delete(n)
@@ -746,6 +634,7 @@ export class TaskQueue {
   #dropAlarm(id: string): void {
     this.#alarmBytes -= this.alarm(id)?.args.length ?? 0
     this.#alarms?.delete(id)
+    this.#alarmList = undefined
   }
 
   #alarm(alarm: AlarmEntry): void {

@@ -3,6 +3,7 @@
 
 import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
+import type { SectionType } from '../../checkpoint/records/sections.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import { MemoryTable, type SortedTable } from '../../checkpoint/store/sorted-table.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
@@ -117,6 +118,7 @@ export class Kernel {
   }
   readonly #modules: Module[] = []
   readonly #guards = new WeakMap<TypeInfo, readonly Guard[]>()
+  readonly #sections: SectionType[] = []
   readonly #mesh: MeshHandle
   readonly #clock: Clock
   readonly #types: ActorTypes
@@ -243,6 +245,7 @@ export class Kernel {
         strayed: (actor, err) => logger.warn({ actor, err }, 'nobody caught an error of this actor'),
       }),
       types: this.#types,
+      sections: this.#sections,
       client: this.#client,
       hosting: () => this.#hosting,
     }
@@ -263,6 +266,7 @@ export class Kernel {
   protected add<Added extends Module>(module: Added): Added {
     this.#modules.push(module)
     this.#types.add(module.actors ?? [])
+    this.#sections.push(...(module.sections ?? []))
     Object.assign(this.provided, module.provides)
     return module
   }
@@ -587,6 +591,7 @@ export class Kernel {
       guardsOf: this.#guardsOf,
       ranges: this.provided.ranges,
       culprits: this.culprits,
+      workflows: this.provided.workflows,
       holdAlarm: this.#harness?.holdAlarm,
       onChange: this.#harness?.onChange,
       isLeaving: () => this.#isLeaving,

@@ -7,6 +7,7 @@
 // A module imports what it needs of the kernel, and the kernel reaches a module only through the hooks in this file, in
 // host/host-module.ts and in activation/actor-module.ts. They are internal, and no API for plug-ins.
 
+import type { SectionType } from '../../checkpoint/records/sections.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
 import type { ActorKey } from '../../mesh/ids.ts'
 import type { ActorClass } from '../api/actor.ts'
@@ -18,6 +19,7 @@ import type { Target } from './call/target.ts'
 import type { Reachable } from './execute/context.ts'
 import type { Executor, ExecutorInit } from './execute/executor.ts'
 import type { HostedModule } from './host/host.ts'
+import type { ProvidedWorkflows } from './task-queue/task-queue-draft.ts'
 import type { Ranges } from './transaction/ranges.ts'
 import type { TypeInfo } from './type/type-info.ts'
 
@@ -25,6 +27,11 @@ import type { TypeInfo } from './type/type-info.ts'
 export interface Module extends HostedModule {
   /** Built-in actor classes, which every peer can host. */
   readonly actors?: readonly ActorClass[]
+  /**
+   * What the module stores in an actor's records, as durably as the state. Workflows keep their steps in such a section. A call
+   * changes it through `TaskQueueDraft.section`, and `taskQueue.sections.get` reads it.
+   */
+  readonly sections?: readonly SectionType[]
   /** The members of references and of `this.context` that this module implements. */
   readonly provides?: Partial<Provided>
   /** Adds to what this peer tells the registry that it can run. */
@@ -56,6 +63,7 @@ export interface Provided extends Omit<Reachable, 'actor' | 'services'> {
   history(target: Target, options: HistoryOptions | undefined): Promise<ActorHistory>
   /** What a transaction needs to read an index. */
   readonly ranges?: Ranges
+  readonly workflows: ProvidedWorkflows
   /** Makes the object of a class with the option `isolation`. */
   openIsolated(init: ExecutorInit, isolation: NonNullable<TypeInfo['isolation']>): Promise<Executor>
 }
@@ -78,5 +86,6 @@ export const NOT_PROVIDED: Provided = {
   presence: needs('watches'),
   present: needs('watches'),
   history: needs('past'),
+  workflows: { draft: needs('workflows'), listing: () => needs('workflows') },
   openIsolated: needs('workers'),
 }

@@ -10,6 +10,7 @@ import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
 import { type Link, linksOf } from '../../../checkpoint/records/links.ts'
 import { BEGINNING, isKept, isTombstone, NEVER, type Place } from '../../../checkpoint/records/records.ts'
 import type { Stored } from '../../../checkpoint/records/replay.ts'
+import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import { SegmentUnreachable } from '../storage/read/journal-reader.ts'
@@ -254,6 +255,7 @@ export class ActivationLog {
     const isAlwaysWhole = isTombstone(contents) || entry.key === DEAD_LETTERS
     return new ActorLog({
       ...contents,
+      taskQueue: contents.taskQueue ?? new TaskQueue(services.sections),
       life: { actor: entry.key, incarnation, epoch: entry.epoch },
       owner: this.#init.owner,
       slicing: services.slicing,
@@ -298,6 +300,7 @@ export class ActivationLog {
     const { key } = this.entry
     const found = await find()
     const read = found && (await restore(services, key, found))
+    read?.taskQueue.sections.readAll(services.sections)
     if (this.#failure !== undefined) throw this.#failure.error
     this.isLoaded = true
     if (found === undefined || read === undefined) return

@@ -28,7 +28,7 @@ import type { Rule } from '../call/repeat-rules.ts'
 import type { CallScopeInit } from '../call/scope.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
-import { causeOf } from '../task-queue/failed-work.ts'
+import { causeOf, deadLetter, withdrawLetter } from '../task-queue/failed-work.ts'
 import { FINISH_MS, Finisher, type Receive } from '../task-queue/finisher.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { errorIdOf, isFromTaskQueue, isSend } from './callers.ts'
@@ -240,7 +240,7 @@ export class EnteredCalls {
     const seed = progress ? seedAt(call.seed, progress.seedId) : call.seed
     const { entry, services } = this.#init
     const resuming = key ? { key } : { resumes: { caller: this.#self, n: openNumberOf(call), path: '' } }
-    return services.taskQueue.deadLetter(this.#taskQueue.numberOf(undefined).n, {
+    return deadLetter(this.#taskQueue.numberOf(undefined).n, {
       origin: {
         from: by && actorOfCaller(by.caller)?.actor,
         call: this.#letterName(id),
@@ -270,7 +270,7 @@ export class EnteredCalls {
   /** Has no effect if the call has no dead letter. */
   #withdrawal(entryId: string): TaskQueueChange {
     const { n } = this.#taskQueue.numberOf(undefined)
-    return this.#init.services.taskQueue.withdrawLetter(n, this.#letterName(entryId))
+    return withdrawLetter(n, this.#letterName(entryId))
   }
 
   #letterName(entryId: string): string {

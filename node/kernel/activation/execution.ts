@@ -32,6 +32,7 @@ import type {
 import { typeOfActor } from '../../../mesh/ids.ts'
 import { methodRan } from '../../api/channels.ts'
 import { BadInputError, CallTimeoutError } from '../../api/errors.ts'
+import { WorkflowsDraft } from '../../modules/workflows/workflows-draft.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import { dropped } from '../call/call-errors.ts'
@@ -56,7 +57,7 @@ import { isWanted } from '../task-queue/alarms.ts'
 import { checkOrder } from '../task-queue/failed-work.ts'
 import { FINISH_MS } from '../task-queue/finisher.ts'
 import { listsOf, type TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
-import { changesAlarms, changesWorkflows } from '../task-queue/task-queue-runner.ts'
+import { changesAlarms, changesSectionsVisibly } from '../task-queue/task-queue-runner.ts'
 import type { TransactionCalls } from '../transaction/calls.ts'
 import { aborted } from '../transaction/limits.ts'
 import { CREATE, isForRuntime, RESOLVE_WORKFLOW, RESTORE, TERMINATE } from '../type/reserved.ts'
@@ -491,7 +492,8 @@ export class Execution {
 
   #resolveWorkflow(job: Job): void {
     const { taskQueue, services } = this.#init
-    const { workflows, changes } = taskQueue.draft(undefined)
+    const draft = taskQueue.draft(undefined)
+    const [workflows, changes] = [draft.section(WorkflowsDraft), draft.changes]
     const decided = decodeUser(job.frame.args, services.makeRef) as Parameters<typeof workflows.resolve>
     workflows.resolve(...decided)
     this.#commit(job, { result: NOTHING, patches: undefined, left: true }, changes, `#workflow ${decided[0]}`)
@@ -499,7 +501,8 @@ export class Execution {
 
   #terminateWorkflow(job: Job): void {
     const { taskQueue, services } = this.#init
-    const { workflows, changes } = taskQueue.draft(undefined)
+    const draft = taskQueue.draft(undefined)
+    const [workflows, changes] = [draft.section(WorkflowsDraft), draft.changes]
     const [id] = decodeUser(job.frame.args, services.makeRef) as [string]
     const result = encode(workflows.terminate(id))
     this.#commit(job, { result, patches: undefined, left: true }, changes, '#workflow terminate')
@@ -546,7 +549,7 @@ export class Execution {
     if (info.isolation !== undefined) job.isInThread = true
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
     const stored = joined?.stored ?? log.taskQueue
-    const lists = kind === 'read' ? listsOf(stored, info, services.makeRef) : undefined
+    const lists = kind === 'read' ? listsOf(stored, info, services.taskQueue) : undefined
     const scope: CallScopeInit = {
       calls,
       seed: calls?.init.seed,
@@ -720,7 +723,7 @@ export class Execution {
     taskQueue.record(changes, commit)
     if (patches !== undefined) for (const guard of this.#guards) guard.recorded?.(log, patches)
     if (patches !== undefined) executor.changed(versionOf(log), patches)
-    else if (!changesWorkflows(changes) && !changesAlarms(changes)) return
+    else if (!changesSectionsVisibly(changes) && !changesAlarms(changes)) return
     for (const observer of observers) observer.changed?.()
     this.#init.stateChanged()
   }

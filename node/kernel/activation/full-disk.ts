@@ -132,5 +132,5 @@ function growthBy(state: object, patches: Uint8Array | undefined, makeRef: MakeR
   return patch ? growthOf(state, patch) : 0
 }
 
-const isCancellation = ([kind, head]: TaskQueueChange): boolean =>
-  kind === 'gone' || kind === 'finished' || (kind === 'workflow' && head.isCancelled === true)
+const isCancellation = (change: TaskQueueChange): boolean =>
+  change[0] === 'gone' || (change[0] === 'section' && change[3] === 'cancels')

@@ -2,6 +2,7 @@
 
 import type { OnChange, Slicing } from '../../../checkpoint/records/actor-log.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { SectionType } from '../../../checkpoint/records/sections.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { RuntimeLimits } from '../../limits/runtime-limits.ts'
@@ -52,6 +53,8 @@ export interface HostServices {
   readonly taskQueue: TaskQueueServices
   readonly guardsOf: (info: TypeInfo) => readonly Guard[]
   readonly ranges: Ranges | undefined
+  /** Those of all modules. */
+  readonly sections: readonly SectionType[]
   readonly coordinator: Coordinator
   readonly shapes: Shapes
   readonly turns: ActorTurns

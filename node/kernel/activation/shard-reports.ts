@@ -3,7 +3,6 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isTombstone } from '../../../checkpoint/records/records.ts'
-import { numbersFrom } from '../../../checkpoint/records/task-queue.ts'
 import {
   type ActorKey,
   actorCaller,
@@ -33,6 +32,7 @@ import { Batches } from '../../scheduling/command-batches.ts'
 import { wasStopped } from '../call/call-errors.ts'
 import { unlessAborted } from '../call/cancellation.ts'
 import type { CallFrame } from '../messages/frames.ts'
+import { numbersFrom } from '../task-queue/open-numbers.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { adviceForUnfit, clipped } from './health.ts'
 

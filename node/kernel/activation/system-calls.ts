@@ -8,11 +8,7 @@ import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import { isKept } from '../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Stored, StoredState } from '../../../checkpoint/records/replay.ts'
-import {
-  type TaskQueue,
-  type TaskQueueChange,
-  taskQueueChange,
-} from '../../../checkpoint/records/task-queue.ts'
+import { TaskQueue, type TaskQueueChange, taskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { bytes, count, flag, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
 import { BadInputError, MeshError } from '../../api/errors.ts'
 import type { Origin } from '../../api/running-call.ts'
@@ -67,7 +63,7 @@ export interface SentState extends Omit<StoredState, 'state'> {
   readonly state: Uint8Array
   /** The encoded arguments of its constructor, if it has any. */
   readonly init?: Uint8Array | undefined
-  /** Sets the alarms and workflows of a former incarnation. */
+  /** Sets the alarms and sections of a former incarnation. */
   readonly alarms?: readonly TaskQueueChange[] | undefined
   /** False: only if there is no such actor. Otherwise the call fails with the code {@link EXISTS}. */
   readonly mayReplace?: boolean | undefined
@@ -131,7 +127,12 @@ export async function replacementIn(frame: CallFrame, actor: Actor): Promise<Rep
   const { entry, services } = actor
   const { makeRef } = services
   const [source] = decodeUser(frame.args, makeRef) as readonly unknown[]
-  const sent = tryRead(sentState, source)
+  const read = (value: unknown): SentState => {
+    const sent = sentState(value)
+    TaskQueue.from([0, sent.alarms ?? []]).sections.readAll(services.sections) // Or the commit would fail halfway.
+    return sent
+  }
+  const sent = tryRead(read, source)
   if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs a state`)
   const { version, fields, init, alarms = [], mayReplace, partners, isTrial, record } = sent
   const state = decodeUser(sent.state, makeRef) as object

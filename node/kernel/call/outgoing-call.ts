@@ -46,8 +46,7 @@
 //   gap sends them first, or it would overtake them.
 
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
-import type { Seed } from '../../../checkpoint/records/seed.ts'
-import type { Restored } from '../../../checkpoint/records/workflows.ts'
+import type { Restored, Seed } from '../../../checkpoint/records/seed.ts'
 import {
   type ActorKey,
   type BootId,

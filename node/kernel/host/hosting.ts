@@ -1,8 +1,7 @@
 // Everything that belongs to one boot of this peer: its host and its journals. When the peer is fenced, it drops all
 // of this and makes a new one.
 
-import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
-import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { cutsOf } from '../../modules/watches/cuts.ts'
 import { HostedWatches } from '../../modules/watches/hosted-watches.ts'
 import type { Inputs } from '../../modules/watches/inputs.ts'
@@ -19,13 +18,11 @@ import { Observers } from '../activation/observers.ts'
 import { PoisonChecks } from '../activation/poison-checks.ts'
 import { ShardReports } from '../activation/shard-reports.ts'
 import { ActorTurns } from '../activation/turns.ts'
-import { NO_ARGUMENTS } from '../call/target.ts'
 import { Context, type Reachable } from '../execute/context.ts'
 import type { Construct } from '../execute/shapes.ts'
 import { plainError, toFrame } from '../messages/remote-error.ts'
 import { JournalWriter } from '../storage/write/journal-writer.ts'
 import { WakeUps } from '../task-queue/alarm-clock.ts'
-import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 import { isPausedFor } from '../task-queue/pause.ts'
 import type { TaskQueueServices } from '../task-queue/services.ts'
 import { Sleepers } from '../task-queue/sleepers.ts'
@@ -37,7 +34,16 @@ import type { HostInit } from './residents.ts'
 export interface PeerParts
   extends Pick<
     HostInit,
-    'mesh' | 'clock' | 'reader' | 'types' | 'limits' | 'events' | 'makeRef' | 'heapUsed' | 'shapes'
+    | 'mesh'
+    | 'clock'
+    | 'reader'
+    | 'types'
+    | 'limits'
+    | 'events'
+    | 'makeRef'
+    | 'heapUsed'
+    | 'shapes'
+    | 'sections'
   > {
   /** Lets other work run between two slices of long work. */
   readonly pause: () => Promise<void>
@@ -50,7 +56,7 @@ export interface HostingInit
       HostInit,
       'isOnDisk' | 'openExecutor' | 'onChange' | 'guardsOf' | 'ranges' | 'coordinator' | 'waits'
     >,
-    Pick<TaskQueueServices, 'target' | 'deliver' | 'eraseLetters' | 'holdAlarm' | 'isLeaving'> {
+    Pick<TaskQueueServices, 'target' | 'deliver' | 'eraseLetters' | 'holdAlarm' | 'isLeaving' | 'workflows'> {
   readonly reachable: Reachable
   readonly modules: readonly HostedModule[]
   readonly culprits: Culprits
@@ -179,17 +185,6 @@ export function makeHosting(init: HostingInit): Hosting {
 
 function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServices {
   const { mesh, clock, logger, events, reportUse } = init
-  const toDeadLetters =
-    (method: string) =>
-    (n: number, argument: unknown): TaskQueueChange => [
-      'send',
-      n,
-      DEAD_LETTERS,
-      0,
-      method,
-      encode([argument]),
-      NO_ARGUMENTS,
-    ]
   return {
     ...init,
     generation: () => mesh.registry?.lostOrdinals.length ?? 0,
@@ -207,8 +202,6 @@ function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServic
     isPaused: (actor) => isPausedFor(mesh.registry, actor),
     meshId: () => mesh.registry?.meshId ?? '',
     firstMeshId: () => firstMeshId(init),
-    deadLetter: toDeadLetters('keep'),
-    withdrawLetter: toDeadLetters('withdraw'),
     sendFailed: (event, follows) => reportSend(logger, events, event, follows),
     alarmFailed: (event) => {
       logger.warn({ ...event, err: event.error }, `the method of an alarm failed, and ${whatFollows(event)}`)

@@ -102,10 +102,10 @@ export class Residents {
     return tenure ? [...new Set([...tenure.awake.keys(), ...tenure.passive.keys()])] : []
   }
 
-  /** The names in memory that have workflows. */
+  /** The names in memory that have work in a section of their task queues. */
   *withWorkflows(): Generator<ActorKey> {
     for (const { awake, passive } of this.#tenures.values()) {
-      for (const [key, { log }] of awake) if (log.now?.taskQueue.workflows.heads.length) yield key
+      for (const [key, { log }] of awake) if (log.now?.taskQueue.sections.size) yield key
       for (const [key, { hasWorkflows }] of passive) if (hasWorkflows) yield key
     }
   }

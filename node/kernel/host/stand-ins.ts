@@ -10,6 +10,7 @@ import { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { isTaken } from '../../../checkpoint/records/records.ts'
+import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { Feed } from '../../modules/watches/feed.ts'
 import type { WatchWork } from '../../modules/watches/live-query.ts'
@@ -256,6 +257,7 @@ class StandIn {
       life: { actor: entry.key, incarnation: entry.incarnation, epoch: entry.epoch },
       state: decodeUser(executor.initial, makeRef) as object,
       calls: new CallTable(),
+      taskQueue: new TaskQueue(services.sections),
       sequence: 0,
       isGone,
       makeRef,

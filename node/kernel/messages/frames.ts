@@ -9,8 +9,7 @@ import {
   numberRange,
 } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, callKey } from '../../../checkpoint/records/key-table.ts'
-import { type Seed, seed } from '../../../checkpoint/records/seed.ts'
-import { type Restored, restored } from '../../../checkpoint/records/workflows.ts'
+import { type Restored, restored, type Seed, seed } from '../../../checkpoint/records/seed.ts'
 import {
   amount,
   bytes,

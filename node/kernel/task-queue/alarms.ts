@@ -31,7 +31,7 @@ import { type Answer, attemptOf } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
 import { UNFIT_WORK } from '../type/stored-work.ts'
-import { causeOf, isQuarantined, nextAttemptAt, retryInMs } from './failed-work.ts'
+import { causeOf, deadLetter, isQuarantined, nextAttemptAt, retryInMs } from './failed-work.ts'
 import { MAX_SENDS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
 import { nextTime } from './rhythm.ts'
@@ -189,7 +189,7 @@ export class Alarms {
   /** A repeating alarm adds no dead letter to a full outbox, which would otherwise grow without bound. */
   #deadLetter(alarm: AlarmEntry, error: unknown, isInterrupted: boolean): readonly TaskQueueChange[] {
     const { id, n, every, method, args, version, failures } = alarm
-    const { services, actor, incarnation, log } = this.#init
+    const { actor, incarnation, log } = this.#init
     if (every !== 0 && log.taskQueue.sendCount >= MAX_SENDS) return []
     const call = { target: actor, incarnation, method, args, version, init: new Uint8Array() }
     const own = seedOfAlarm(actor, alarm)
@@ -199,7 +199,7 @@ export class Alarms {
     })
     const origin = { from: actor, alarm: id, ...(isInterrupted && { resumes }) }
     const seed = isInterrupted ? own : afterThrow(own)
-    return [services.deadLetter(n, { origin, seed, ...call, attempts: failures + 1, ...causeOf(error) })]
+    return [deadLetter(n, { origin, seed, ...call, attempts: failures + 1, ...causeOf(error) })]
   }
 
   /** Whether the alarm was set by a clock that was ahead of the current one. */

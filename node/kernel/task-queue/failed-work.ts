@@ -5,11 +5,13 @@
 //   same target. The target decides that in the retry's turn, so no send can come in between.
 
 import type { CallTable, FirstSend } from '../../../checkpoint/records/call-table.ts'
+import { encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import type { Origin, Rhythm } from '../../../checkpoint/records/task-queue.ts'
+import type { Origin, Rhythm, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import { actorKey } from '../../../mesh/ids.ts'
 import { MeshError, NotFoundError } from '../../api/errors.ts'
+import { NO_ARGUMENTS } from '../call/target.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { DEAD_LETTERS_TYPE, JOBS_TYPE } from '../type/reserved.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
@@ -38,6 +40,16 @@ export interface FailedWork {
   /** Of the last error. */
   readonly cause: string
   readonly code: string | undefined
+}
+
+/** The change that makes a dead letter of that work, as the send with the number `n`. */
+export const deadLetter = (n: number, work: FailedWork): TaskQueueChange => toDeadLetters(n, 'keep', work)
+
+/** The change that removes the dead letter of the work with that key. */
+export const withdrawLetter = (n: number, key: string): TaskQueueChange => toDeadLetters(n, 'withdraw', key)
+
+function toDeadLetters(n: number, method: string, argument: unknown): TaskQueueChange {
+  return ['send', n, DEAD_LETTERS, 0, method, encode([argument]), NO_ARGUMENTS]
 }
 
 /** What the actor of the jobs is told when a run has succeeded, or has failed for good (../../modules/jobs/declared-jobs.ts). */

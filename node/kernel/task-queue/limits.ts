@@ -15,12 +15,6 @@ export const MAX_ALARM_BYTES = 64 * 1024
 export const MIN_INTERVAL_MS = 1000
 /** Length of an ID that the app chooses. */
 export const MAX_ID_LENGTH = 256
-/** Open and failed workflows. Each start of the actor runs the open ones. */
-export const MAX_WORKFLOWS = 100
-/** Names of one workflow. More are probably a loop without an end. */
-export const MAX_NAMES = 1000
-/** Bytes of the results of all workflows. */
-export const MAX_RESULT_BYTES = 16 * 1024 * 1024
 
 /** Sends to one target that are on their way at once. More of them would not make its blocks cheaper. */
 export const MAX_UNDER_WAY = 256

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import { parseActorKey } from '../../../mesh/ids.ts'
-import { OpenNumbers } from './open-numbers.ts'
+import { numbersFrom, OpenNumbers } from './open-numbers.ts'
 
 const none = new Uint8Array()
 const a = parseActorKey('T/a')
@@ -19,6 +19,12 @@ describe('numbers of an actor’s own calls', () => {
     expect(next).toBeGreaterThan(Math.max(kept, ...lost))
     // A rescue of the registry may have reset the epoch.
     expect(new OpenNumbers(TaskQueue.from(known), () => 1, 1).take()).toBeGreaterThan(next)
+  })
+
+  test('[task-numbers-increase]: the numbers of an owner lie above those of every owner and every generation before it', () => {
+    const first = [numbersFrom(0, 1), numbersFrom(0, 2), numbersFrom(0, 4_000_000), numbersFrom(1, 1)]
+    expect([...first].sort((a, b) => a - b)).toEqual(first)
+    expect(Number.isSafeInteger(numbersFrom(63, 2 ** 22 - 1) + 2 ** 25 - 1)).toBe(true)
   })
 
   test('the lowest open number, in total and for one target; above all given numbers if none is open', () => {

@@ -1,9 +1,23 @@
 // Numbers an actor's own calls. A number is open while its call may be repeated; the lowest is the low-water mark.
 
-import { numbersFrom, openNumberOf, type TaskQueue } from '../../../checkpoint/records/task-queue.ts'
-import { numbersIn } from '../../../checkpoint/records/workflows.ts'
+import { openNumberOf, type TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { Ascending, type Place } from '../call/ascending.ts'
+
+/**
+ * More sends and alarms than one owner has time for. If there were still more, they would only reach into the next
+ * epoch's numbers.
+ */
+const NUMBERS_PER_EPOCH = 2 ** 25
+/** More changes of owner than an actor will see, but few enough that 64 rescues of the registry fit into a safe integer. */
+const EPOCHS_PER_GENERATION = 2 ** 22
+
+/**
+ * All numbers that an owner assigns are above this one [task-numbers-increase]. `generation`: rescues, each of which may
+ * reuse epochs.
+ */
+export const numbersFrom = (generation: number, epoch: number): number =>
+  (generation * EPOCHS_PER_GENERATION + epoch) * NUMBERS_PER_EPOCH
 
 interface OpenSend {
   readonly target: ActorKey
@@ -31,7 +45,7 @@ export class OpenNumbers {
     for (const { n, target } of [...taskQueue.sends()].sort((a, b) => a.n - b.n)) this.openSend(n, target)
     for (const { n } of taskQueue.alarms()) this.openRun(n)
     for (const call of taskQueue.calls()) this.openRun(openNumberOf(call))
-    for (const n of taskQueue.workflows.all().flatMap(numbersIn)) this.openRun(n)
+    for (const n of taskQueue.sections.openNumbers) this.openRun(n)
   }
 
   /** Returns a new number, higher than all before [task-numbers-increase]. Some numbers are never used. */
@@ -49,7 +63,7 @@ export class OpenNumbers {
     this.#sends.set(n, { target, amongAll: known?.amongAll ?? this.#all.add(n), amongOwn: own.add(n) })
   }
 
-  /** For the run of an alarm, a step, or a call in the task queue. 0 is no number. */
+  /** For the run of an alarm, a call in the task queue, or work in a section. 0 is no number. */
   openRun(n: number): void {
     if (n === 0) return
     this.#runs ??= new Set()

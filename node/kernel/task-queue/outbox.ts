@@ -36,6 +36,7 @@ import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
 import {
   causeOf,
   DEAD_LETTERS,
+  deadLetter,
   type EndedRun,
   isForDeleted,
   isQuarantined,
@@ -289,7 +290,7 @@ export class Outbox {
 
 /** The change that replaces the entry by its dead letter [failed-send-is-dead-letter]. */
 function deadLetterOf(
-  { services, actor, caller }: OutboxInit,
+  { actor, caller }: OutboxInit,
   {
     n,
     target,
@@ -310,7 +311,7 @@ function deadLetterOf(
   const { cause, code } = causeOf(error)
   const ifNotRun = code === OVERTAKEN ? origin.resumes : undefined
   const resumes = keepsCalls ? (origin.resumes ?? attemptOf({ id, failures: seed?.throws })) : ifNotRun
-  return services.deadLetter(n, {
+  return deadLetter(n, {
     origin: { ...origin, resumes },
     seed,
     target,

@@ -1,7 +1,6 @@
 // Everything that task queues need from outside their actor.
 
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { StepPlaces } from '../../modules/workflows/places.ts'
 import type { Clock } from '../../ports/ports.ts'
@@ -10,8 +9,8 @@ import type { Delivered } from '../call/client.ts'
 import type { OutgoingCallInit } from '../call/outgoing-call.ts'
 import type { Target } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
-import type { FailedWork } from './failed-work.ts'
 import type { Sleepers } from './sleepers.ts'
+import type { ProvidedWorkflows } from './task-queue-draft.ts'
 
 /** Lets a test mesh hold back an alarm that is due at this time of the wall clock. Undefined: it may run now. */
 export type HoldAlarm = (at: number) => Promise<void> | undefined
@@ -28,10 +27,7 @@ export interface TaskQueueServices {
   /** Sets when the actor's next alarm is due, in wall-clock milliseconds; undefined: it has none. */
   readonly wakeAt: (actor: ActorKey, at: number | undefined) => void
   readonly holdAlarm?: HoldAlarm | undefined
-  /** The change that makes a dead letter of the send, the run of an alarm, or the workflow, under that number. */
-  readonly deadLetter: (n: number, work: FailedWork) => TaskQueueChange
-  /** The change that removes the dead letter of the workflow with that key, or of the call with that name. */
-  readonly withdrawLetter: (n: number, key: string) => TaskQueueChange
+  readonly workflows: ProvidedWorkflows
   /** [letters-go-with-actor]. Rejects only if the signal is aborted. */
   readonly eraseLetters: (actor: ActorKey, signal: AbortSignal) => Promise<void>
   readonly places: StepPlaces

@@ -23,13 +23,8 @@ import {
 } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { BadInputError, TaskQueueFullError } from '../../api/errors.ts'
-import type { AlarmTime } from '../../api/running-call.ts'
+import type { AlarmTime, WorkflowsView } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
-import {
-  WorkflowsDraft,
-  type WorkflowsDraftInit,
-  withQueued,
-} from '../../modules/workflows/workflows-draft.ts'
 import { MAX_AHEAD_MS } from '../../ports/timing.ts'
 import { traceForLater } from '../../ports/tracing.ts'
 import { hashOf } from '../call/keys.ts'
@@ -49,7 +44,31 @@ type Call = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
 /** `isDelay`: its time counts from now. */
 type Wanted = Call & { readonly isDelay: boolean }
 
-export interface TaskQueueDraftInit extends Omit<WorkflowsDraftInit, 'seedFor'> {
+/** Implements `this.workflows` of the API. */
+export interface ProvidedWorkflows {
+  draft(draft: TaskQueueDraft): WorkflowsView
+  /** Captures the workflows as of now, for a read that may list them after they have changed. */
+  listing(taskQueue: TaskQueue): TaskQueueLists['workflows']
+}
+
+/** What a module needs to change its section in a running call. See {@link TaskQueueDraft.section}. */
+export interface SectionDraftInit extends Pick<TaskQueueDraftInit, 'taskQueue' | 'info' | 'take' | 'wall'> {
+  /** The changes of the call so far, to which the module adds its own. */
+  readonly changes: TaskQueueChange[]
+  /** The call is onActivate. */
+  readonly isStart: boolean
+  /** The ID for the seed of new work, which `what` describes and which has taken the number `n`. */
+  readonly seedFor: (what: string, n: number) => string
+}
+
+export interface TaskQueueDraftInit {
+  readonly taskQueue: TaskQueue
+  readonly info: TypeInfo
+  /** The next number [task-numbers-increase]. */
+  readonly take: () => number
+  /** Wall-clock milliseconds. */
+  readonly wall: () => number
+  readonly workflows: ProvidedWorkflows
   readonly actor: ActorKey
   /** A globally unique name for a task number. */
   readonly nameOf: (n: number) => string
@@ -70,7 +89,7 @@ export class TaskQueueDraft {
   readonly #setAtStart: Set<string> | undefined
   #sends = 0
   #sendBytes = 0
-  #workflows: WorkflowsDraft | undefined
+  #sections: object[] | undefined
 
   /** `first`: a change of the task queue that the call makes in any case, if it succeeds. */
   constructor(init: TaskQueueDraftInit, first?: TaskQueueChange, isStart = false) {
@@ -85,16 +104,23 @@ export class TaskQueueDraft {
     return this.#changed
   }
 
-  get workflows(): WorkflowsDraft {
-    this.#workflows ??= new WorkflowsDraft(
-      {
-        ...this.#init,
-        seedFor: (what, n) => this.#seedFor(what) ?? this.#init.nameOf(n),
-      },
-      this.changes,
-      this.#setAtStart !== undefined,
-    )
-    return this.#workflows
+  get workflows(): WorkflowsView {
+    return this.#init.workflows.draft(this)
+  }
+
+  /** A module's draft of its section. The call has one of each class, and a new one after a checkpoint. */
+  section<Draft extends object>(Class: new (init: SectionDraftInit) => Draft): Draft {
+    this.#sections ??= []
+    const known = this.#sections.find((draft): draft is Draft => draft instanceof Class)
+    if (known !== undefined) return known
+    const draft = new Class({
+      ...this.#init,
+      changes: this.changes,
+      isStart: this.#setAtStart !== undefined,
+      seedFor: (what, n) => this.#seedFor(what) ?? this.#init.nameOf(n),
+    })
+    this.#sections.push(draft)
+    return draft
   }
 
   /** Names the running work, from whose seed those of new work follow. */
@@ -120,7 +146,7 @@ export class TaskQueueDraft {
     const isOfAlarm = ([kind, id]: TaskQueueChange): boolean =>
       (kind === 'set' || kind === 'gone') && id === alarm
     const ofAlarm = all.findLast(isOfAlarm)
-    this.#changed = this.#workflows = this.#caused = undefined
+    this.#changed = this.#sections = this.#caused = undefined
     this.#sends = this.#sendBytes = 0
     if (ofAlarm !== undefined) this.#change(ofAlarm)
     return { changes: all.filter((change) => !isOfAlarm(change)), ofAlarm }
@@ -312,14 +338,14 @@ const listed = (alarms: readonly AlarmEntry[], reader: Reader): readonly Schedul
     }))
 
 /** The workflows and alarms as of now, for a read that may list them after they have changed. */
-export const listsOf = (
-  { workflows: { heads }, alarmList }: TaskQueue,
+export function listsOf(
+  taskQueue: TaskQueue,
   info: TypeInfo,
-  makeRef: MakeRef,
-): TaskQueueLists => ({
-  workflows: () => heads.flatMap(withQueued),
-  alarms: () => listed(alarmList, { info, makeRef }),
-})
+  { makeRef, workflows }: Pick<TaskQueueDraftInit, 'makeRef' | 'workflows'>,
+): TaskQueueLists {
+  const { alarmList } = taskQueue
+  return { workflows: workflows.listing(taskQueue), alarms: () => listed(alarmList, { info, makeRef }) }
+}
 
 /** It is due, and no attempt has begun. */
 const isReady = (alarm: AlarmEntry, now: number): boolean =>

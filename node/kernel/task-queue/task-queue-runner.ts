@@ -11,7 +11,6 @@ import {
   type TaskQueue,
   type TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
-import { numbersIn } from '../../../checkpoint/records/workflows.ts'
 import { type ActorKey, actorCaller, type CallerId, isBoot } from '../../../mesh/ids.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { hashOf } from '../call/keys.ts'
@@ -73,8 +72,8 @@ interface Accompanied {
   makeNeededCompanions(): void
 }
 
-export const changesWorkflows = (changes: readonly TaskQueueChange[]): boolean =>
-  changes.some(([kind]) => kind === 'workflow' || kind === 'finished')
+export const changesSectionsVisibly = (changes: readonly TaskQueueChange[]): boolean =>
+  changes.some((change) => change[0] === 'section' && change[3] !== undefined)
 
 export const changesAlarms = (changes: readonly TaskQueueChange[]): boolean =>
   changes.some(([kind]) => OF_ALARMS.has(kind))
@@ -244,7 +243,7 @@ export class TaskQueueRunner {
 
   /** Not kept: making it is cheap, and a host has many idle actors. */
   get #forDraft(): TaskQueueDraftInit {
-    const { clock, makeRef, withdrawLetter, meshId } = this.#services
+    const { clock, makeRef, workflows, meshId } = this.#services
     const { key, incarnation } = this.#init.entry
     return {
       taskQueue: this.#init.log.taskQueue,
@@ -252,7 +251,7 @@ export class TaskQueueRunner {
       makeRef,
       take: () => this.#neededNumbers.take(),
       wall: () => clock.wall(),
-      withdrawLetter,
+      workflows,
       actor: key,
       nameOf: (n) => hashOf(`${meshId()} ${incarnation} ${n} ${key}`),
     }
@@ -311,13 +310,18 @@ export class TaskQueueRunner {
     if (changes.length === 0) return commit()
     const { log } = this.#init
     const closing = this.#closedBy(changes)
+    const ofSections = changes.some(([kind]) => kind === 'section') && log.taskQueue.sections.openNumbers
     const result = commit()
+    if (ofSections) {
+      const open = new Set(log.taskQueue.sections.openNumbers)
+      for (const n of open) this.#neededNumbers.openRun(n)
+      for (const n of ofSections) if (!open.has(n)) closing.push(n)
+    }
     for (const change of changes) {
       if (change[0] === 'send') this.#neededNumbers.openSend(change[1], change[2])
       else if (change[0] === 'begun') this.#neededNumbers.openRun(change[2])
       else if (change[0] === 'entered' || change[0] === 'checkpoint')
         this.#neededNumbers.openRun(openNumberOf(log.taskQueue.call(change[1])))
-      else if (change[0] === 'step') this.#neededNumbers.openRun(change[2].n)
     }
     const runnable = this.#isHeld ? [] : changes
     void log.whenDurable(log.sequence).then(
@@ -386,18 +390,13 @@ export class TaskQueueRunner {
   }
 
   /** The task numbers to close once these changes are acknowledged. */
-  #closedBy(changes: readonly TaskQueueChange[]): readonly number[] {
+  #closedBy(changes: readonly TaskQueueChange[]): number[] {
     const { taskQueue } = this.#init.log
     return changes.flatMap((change) => {
       if (change[0] === 'answered') return change[1]
       if (change[0] === 'ended' || change[0] === 'checkpoint') {
         const before = openNumberOf(taskQueue.call(change[1]))
         return before && before !== (change[0] === 'checkpoint' && change[3].n) ? before : []
-      }
-      if (change[0] === 'finished') return numbersIn(taskQueue.workflows.get(change[1]))
-      if (change[0] === 'step') {
-        const before = taskQueue.workflows.get(change[1])?.steps.get(change[2].name)?.n
-        return before && before !== change[2].n ? before : []
       }
       if (change[0] === 'failed' && change[3]) return [] // [interrupted-call-keeps-number]
       if (change[0] !== 'gone' && change[0] !== 'set' && change[0] !== 'failed') return []

@@ -12,7 +12,6 @@
 import { types } from 'node:util'
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import type { StepEntry, WorkflowStart } from '../../../checkpoint/records/workflows.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { BadInputError, MeshError } from '../../api/errors.ts'
@@ -20,7 +19,6 @@ import type { StoredWork } from '../../api/migrations.ts'
 
 const UNCHANGED = 'unchanged'
 const EMPTY_LIST_BYTES = encode([]).length
-const NO_RESULT = encodeUser(undefined, 'result').slice()
 
 export const UNFIT_WORK = 'UNFIT_WORK'
 
@@ -96,42 +94,20 @@ export function creatingCallFor<Call extends StoredCall>(
   }
 }
 
-/** The head of a workflow for this class, and the steps that have results. Throws UnfitWork. */
-export function workflowFor<Head extends WorkflowStart>(
-  reader: WorkReader,
-  head: Head,
-  steps: Iterable<StepEntry>,
-  makeRef: MakeRef,
-): { readonly head: Head; readonly steps: readonly StepEntry[] } {
-  const done = [...steps].filter(
-    ({ kind, end }) => kind !== 'race' && end?.how === 'done' && Buffer.compare(end.value, NO_RESULT) !== 0,
-  )
-  const stored = { ...head, results: new Map(done.map(({ name, end }) => [name, end!.value])) }
-  const hasData = hasArguments(head.args) || done.length > 0
-  const { args, results } =
-    hasData && needsConversion(reader, head.version)
-      ? converted(reader, stored, head.version, makeRef)
-      : stored
-  return {
-    head: { ...head, args, version: reader.workVersion },
-    steps: done.map((step) => ({ ...step, end: { ...step.end!, value: results.get(step.name)! } })),
-  }
-}
-
-interface Encoded {
+export interface EncodedWork {
   readonly method: string
   readonly args: Uint8Array
   /** By the names of the steps. */
   readonly results: ReadonlyMap<string, Uint8Array>
 }
 
-/** Each entry of `migrateWork` brings the work one version closer to that of the class. */
-function converted(
+/** Each entry of `migrateWork` brings the work one version closer to that of the class. Throws UnfitWork. */
+export function converted(
   { name, type, version }: WorkReader,
-  stored: Encoded,
+  stored: EncodedWork,
   from: number,
   makeRef: MakeRef,
-): Encoded {
+): EncodedWork {
   const { method } = stored
   const what = `work for ${name}.${method} has the arguments or results of version ${from}`
   let work = stored
@@ -152,13 +128,13 @@ function converted(
   return work
 }
 
-const decoded = ({ method, args, results }: Encoded, makeRef: MakeRef): StoredWork => ({
+const decoded = ({ method, args, results }: EncodedWork, makeRef: MakeRef): StoredWork => ({
   method,
   args: decodeUser(args, makeRef) as unknown[],
   results: Object.fromEntries(Array.from(results, ([step, value]) => [step, decodeUser(value, makeRef)])),
 })
 
-function encoded(work: StoredWork, { method, results }: Encoded): Encoded {
+function encoded(work: StoredWork, { method, results }: EncodedWork): EncodedWork {
   if (types.isPromise(work)) work.catch(() => {}) // Nobody waits for it.
   const steps = [...results.keys()]
   const hasSteps = steps.every((step) => Object.hasOwn(work?.results ?? {}, step))

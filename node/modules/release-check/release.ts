@@ -5,7 +5,6 @@ import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Replayed } from '../../../checkpoint/records/replay.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
-import type { StepEntry, WorkflowStart } from '../../../checkpoint/records/workflows.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { hasEnded, shardsOfType } from '../../../mesh/registry/migrations.ts'
@@ -25,7 +24,7 @@ import { DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
 import type { App } from '../../kernel/type/actors-module.ts'
 import { ActorTypes } from '../../kernel/type/known-types.ts'
 import { isReserved } from '../../kernel/type/reserved.ts'
-import { argumentsFor, creatingCallFor, type StoredCall, workflowFor } from '../../kernel/type/stored-work.ts'
+import { argumentsFor, creatingCallFor, type StoredCall } from '../../kernel/type/stored-work.ts'
 import { capabilityOf, type TypeInfo } from '../../kernel/type/type-info.ts'
 import { realClock } from '../../ports/real-world.ts'
 import { checkConsumers } from '../consumers/declaration.ts'
@@ -34,6 +33,9 @@ import { KeyValue } from '../kv/kv.ts'
 import { entriesIn } from '../queries/index-entries.ts'
 import { makeIndexRef } from '../queries/index-ref.ts'
 import { declaredIndexes, indexesOf } from '../queries/indexes.ts'
+import { workflowFor } from '../workflows/fit.ts'
+import type { StepEntry, WorkflowStart } from '../workflows/workflow-table.ts'
+import { workflowsIn } from '../workflows/workflow-table.ts'
 import { type Problem, type Trial, unendedMigration } from './findings.ts'
 import { digestOf, digestsOf, type Outline, outlineOf } from './rows.ts'
 
@@ -137,11 +139,15 @@ export class Release {
   /** Rejects only if a constructor needs the services, and they cannot be made. */
   async try(actor: ActorKey, stored: Replayed | Error): Promise<Trial> {
     const type = typeOfActor(actor)
-    if (stored instanceof Error) {
-      const why = `its records cannot be read: ${reasonOf(stored)}`
+    let pending: readonly Work[]
+    try {
+      if (stored instanceof Error) throw stored
+      pending = [...workOf(actor, stored)]
+    } catch (error) {
+      const why = `its records cannot be read: ${reasonOf(error)}`
       return { actor, hasState: false, problems: [{ kind: 'state', subject: type, why }] }
     }
-    const problems = [...workOf(actor, stored)].flatMap((work) => this.#problemWith(work) ?? [])
+    const problems = pending.flatMap((work) => this.#problemWith(work) ?? [])
     if (stored.absence !== undefined || !this.#isChecked(type)) return { actor, hasState: false, problems }
     const info = this.#types.find(type)
     if (info === undefined) {
@@ -259,7 +265,7 @@ function* workOf(actor: ActorKey, { taskQueue, state, absence }: Replayed): Iter
   const own = { target: actor, isOwn: true }
   for (const alarm of taskQueue.alarms()) yield { what: `the alarm "${alarm.id}"`, ...own, ...ofCall(alarm) }
   for (const call of taskQueue.calls()) yield { what: 'an unfinished call', ...own, ...ofCall(call) }
-  for (const { head, steps } of taskQueue.workflows.all()) {
+  for (const { head, steps } of workflowsIn(taskQueue).all()) {
     const what = `the workflow "${head.id}"`
     yield { what, ...own, ...ofWorkflow(head, steps.values()) }
     if (head.next) yield { what, ...own, ...ofWorkflow(head.next, []) }

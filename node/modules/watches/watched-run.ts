@@ -117,7 +117,7 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
     cancellation,
     watched: whyNoQuery(info, method) === undefined ? reading : undefined,
     gate: () => Promise.reject(whyNoQuery(info, method) ?? notLive(entry.key, method)),
-    lists: listsOf((asOf.image ?? log).taskQueue, parts.info, parts.services.makeRef),
+    lists: listsOf((asOf.image ?? log).taskQueue, parts.info, parts.services.taskQueue),
     span,
   }
   mark()

@@ -4,7 +4,6 @@
 import { hash } from 'node:crypto'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import type { StepEntry, WorkflowHead } from '../../../checkpoint/records/workflows.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import { StepTimeoutError } from '../../api/errors.ts'
 import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
@@ -19,6 +18,7 @@ import { type RunSpan, tracing } from '../../ports/tracing.ts'
 import type { FlowRequest } from './flow-requests.ts'
 import { invoke, NOTED } from './parts.ts'
 import type { Place } from './places.ts'
+import type { StepEntry, WorkflowHead } from './workflow-table.ts'
 
 /** The time of a step without a `timeoutMs`. Longer than a model takes for an answer. */
 const STEP_MS = 10 * 60_000

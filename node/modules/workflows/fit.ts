@@ -1,10 +1,14 @@
-// Detects non-determinism in a replay. Unchanged code asks for all stored names (steps, turns and waits) before a new one.
-// Code that does not may have renamed a payment step, and would pay twice.
+// Whether a stored workflow fits the code that runs it now, and its conversion for another version of the class.
+//
+// `Fit` detects non-determinism in a replay. Unchanged code asks for all stored names (steps, turns and waits) before a new
+// one. Code that does not may have renamed a payment step, and would pay twice.
 
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
-import type { StepEntry } from '../../../checkpoint/records/workflows.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { BadInputError } from '../../api/errors.ts'
+import { converted, hasArguments, needsConversion, type WorkReader } from '../../kernel/type/stored-work.ts'
 import type { NameRequest } from './flow-requests.ts'
+import type { StepEntry, WorkflowStart } from './workflow-table.ts'
 
 /** The result of a wait whose time is over. */
 export const UNDEFINED = encodeUser(undefined, 'result').slice()
@@ -58,3 +62,25 @@ const unfit = ({ name, end }: StepEntry, unknown: string | undefined): Error =>
   new BadInputError(
     `this workflow has "${name}" (${end?.how ?? 'open'}), but its code ${unknown === undefined ? 'ends without it' : `asks for "${unknown}" instead`}. Keep "${name}" while workflows have it, and give { added: true } to a name that was put before it. If the code is the same, it depends on a clock, chance or a variable that a name has set: return that from a step. Then retry`,
   )
+
+/** The head of a workflow for this class, and the steps that have results. Throws UnfitWork. */
+export function workflowFor<Head extends WorkflowStart>(
+  reader: WorkReader,
+  head: Head,
+  steps: Iterable<StepEntry>,
+  makeRef: MakeRef,
+): { readonly head: Head; readonly steps: readonly StepEntry[] } {
+  const done = [...steps].filter(
+    ({ kind, end }) => kind !== 'race' && end?.how === 'done' && Buffer.compare(end.value, UNDEFINED) !== 0,
+  )
+  const stored = { ...head, results: new Map(done.map(({ name, end }) => [name, end!.value])) }
+  const hasData = hasArguments(head.args) || done.length > 0
+  const { args, results } =
+    hasData && needsConversion(reader, head.version)
+      ? converted(reader, stored, head.version, makeRef)
+      : stored
+  return {
+    head: { ...head, args, version: reader.workVersion },
+    steps: done.map((step) => ({ ...step, end: { ...step.end!, value: results.get(step.name)! } })),
+  }
+}

@@ -1,8 +1,8 @@
 // The errors with which a run fails a name or its workflow. Each says what to write instead.
 
 import { BadInputError, StepInterruptedError, TaskQueueFullError, TooLargeError } from '../../api/errors.ts'
-import { MAX_NAMES, MAX_RESULT_BYTES } from '../../kernel/task-queue/limits.ts'
 import type { NameRequest } from './flow-requests.ts'
+import { MAX_NAMES, MAX_RESULT_BYTES } from './workflow-table.ts'
 
 export const interrupted = (name: string, isLast: boolean): Error =>
   new StepInterruptedError(

@@ -43,13 +43,6 @@
 
 import { decode, decodePatch, encode } from '../../../checkpoint/records/codec.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
-import type {
-  Setback,
-  StepEnd,
-  StepEntry,
-  WorkflowEntry,
-  WorkflowHead,
-} from '../../../checkpoint/records/workflows.ts'
 import { PublicError, WorkflowCancelledError } from '../../api/errors.ts'
 import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
 import { convertFor } from '../../kernel/activation/held-work.ts'
@@ -60,14 +53,14 @@ import { Footprint, overlap } from '../../kernel/draft/footprint.ts'
 import { versionOf } from '../../kernel/execute/executor.ts'
 import { errorFrame } from '../../kernel/messages/frames.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../../kernel/messages/remote-error.ts'
-import { causeOf } from '../../kernel/task-queue/failed-work.ts'
-import { MAX_NAMES, MAX_RESULT_BYTES, MOVE_PAUSE_MS } from '../../kernel/task-queue/limits.ts'
+import { causeOf, deadLetter } from '../../kernel/task-queue/failed-work.ts'
+import { MOVE_PAUSE_MS } from '../../kernel/task-queue/limits.ts'
 import { pauseAfter } from '../../kernel/type/retry-policy.ts'
-import { needsConversion, workflowFor } from '../../kernel/type/stored-work.ts'
+import { needsConversion } from '../../kernel/type/stored-work.ts'
 import { sleep } from '../../ports/timing.ts'
 import { Attempt, type Ending, seedOfName } from './attempt.ts'
 import { Branches, type FlowBranch, type Fork } from './branches.ts'
-import { Fit, UNDEFINED } from './fit.ts'
+import { Fit, UNDEFINED, workflowFor } from './fit.ts'
 import type { BranchId, FlowRequest, NameRequest } from './flow-requests.ts'
 import { beginPoisonCheck, type Change, checked, invoke, NOTED } from './parts.ts'
 import type { Place } from './places.ts'
@@ -84,7 +77,9 @@ import {
   winnerIsGone,
 } from './run-errors.ts'
 import { begunAmong, failedAfter, reopened } from './workflow-retry.ts'
-import { checkRunnable, endOf } from './workflows-draft.ts'
+import type { Setback, StepEnd, StepEntry, WorkflowEntry, WorkflowHead } from './workflow-table.ts'
+import { headIn, MAX_NAMES, MAX_RESULT_BYTES, storeHead, storeSteps, workflowsIn } from './workflow-table.ts'
+import { checkRunnable, endOf, WorkflowsDraft } from './workflows-draft.ts'
 
 const KEPT_ERRORS = 5
 const NO_ARGUMENTS = encode([])
@@ -264,9 +259,12 @@ export class WorkflowRun {
         this.#phase = 'held'
         return this.#freeInherited()
       }
-      const steps = converted.steps.map((step): TaskQueueChange => ['step', id, step])
       this.#head = converted.head
-      commit(undefined, [['workflow', converted.head], ...steps], `#workflow ${method}`)
+      commit(
+        undefined,
+        [storeHead(converted.head), ...storeSteps(id, converted.steps)],
+        `#workflow ${method}`,
+      )
     }
     return new Promise((resolve) => takeTurn(() => store().then(resolve)))
   }
@@ -489,8 +487,7 @@ export class WorkflowRun {
     if (this.#isOver) return
     const { id } = this.#head
     // A turn that has replaced or cancelled its own workflow is recorded first.
-    if (this.#change?.taskQueue.some(([kind, head]) => kind === 'workflow' && head.id === id))
-      return this.#commit([])
+    if (this.#change?.taskQueue.some((change) => headIn(change)?.id === id)) return this.#commit([])
     await this.#replay()
     if (this.#isOver) return
     if (this.#ending === undefined && this.#wanted().length === 0) this.#awaitsForeign()
@@ -515,7 +512,7 @@ export class WorkflowRun {
     if (this.#isOver) return
     this.#changedSteps.clear()
     for (const step of withheld) this.#changedSteps.set(step.name, reopened(step))
-    this.#commit([['workflow', { ...this.#head, needsDryRun: undefined }]])
+    this.#commit([storeHead({ ...this.#head, needsDryRun: undefined })])
   }
 
   async #replay(): Promise<void> {
@@ -643,7 +640,7 @@ export class WorkflowRun {
   async #runInTurn(open: Open): Promise<Ending | undefined> {
     const { name, closure, kind } = open.request
     const taskQueue = this.#parts.taskQueue.draft(undefined)
-    taskQueue.workflows.own = this.#head.key
+    taskQueue.section(WorkflowsDraft).own = this.#head.key
     const at = this.#now
     const seed = () => seedOfName(this.#head.key, { name, at })
     taskQueue.runsFor(seed)
@@ -733,7 +730,7 @@ export class WorkflowRun {
       if (isMistake(ending)) return this.#mistake(ending.error)
     }
     const value = 'error' in ending ? encode(ending.error) : ending.result
-    if (this.#parts.log.taskQueue.workflows.bytes + value.length <= MAX_RESULT_BYTES)
+    if (workflowsIn(this.#parts.log.taskQueue).resultBytes + value.length <= MAX_RESULT_BYTES)
       return this.#end(open, 'error' in ending ? 'failed' : 'done', value)
     this.#change = undefined
     this.#settle(open, { error: toFrame(tooLarge(open.request.name)) })
@@ -858,7 +855,7 @@ export class WorkflowRun {
         this.#changedSteps.set(step.name, { ...step, n: 0, interruptedN: step.n })
     const error = this.#errorOf(frame)
     const { key: actor, incarnation } = entry
-    const letter = services.taskQueue.deadLetter(taskQueue.numberOf(undefined).n, {
+    const letter = deadLetter(taskQueue.numberOf(undefined).n, {
       origin: { from: actor, workflow: [id, key] },
       target: actor,
       incarnation,
@@ -869,7 +866,7 @@ export class WorkflowRun {
       ...causeOf(error),
     })
     this.#commit([
-      ['workflow', { ...this.#head, failure: this.#setback(frame), isUnfit: this.#isUnfit }],
+      storeHead({ ...this.#head, failure: this.#setback(frame), isUnfit: this.#isUnfit }),
       letter,
     ])
     log.whenDurable(log.sequence).then(
@@ -903,8 +900,7 @@ export class WorkflowRun {
   #commit(more: readonly TaskQueueChange[]): void {
     const { id, method } = this.#head
     const { patches, taskQueue = [] } = this.#change ?? {}
-    const steps = [...this.#changedSteps.values()].map((step): TaskQueueChange => ['step', id, step])
-    const changes = [...steps, ...taskQueue, ...more]
+    const changes = [...storeSteps(id, [...this.#changedSteps.values()]), ...taskQueue, ...more]
     const hasAdvanced = this.#changedSteps.values().some(({ end }) => end !== undefined)
     this.#changedSteps.clear()
     this.#change = undefined

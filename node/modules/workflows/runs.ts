@@ -6,16 +6,17 @@
 //   or it is changed. That does not hold for an `until`, whose function has to see each state.
 
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
-import type { WorkflowEntry } from '../../../checkpoint/records/workflows.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Companion, CompanionParts } from '../../kernel/activation/actor-module.ts'
 import type { SleepNote } from '../../kernel/task-queue/sleepers.ts'
-import { changesWorkflows } from '../../kernel/task-queue/task-queue-runner.ts'
+import { changesSectionsVisibly } from '../../kernel/task-queue/task-queue-runner.ts'
 import { pollUntil } from '../../ports/timing.ts'
 import type { Attempt } from './attempt.ts'
 import type { Place } from './places.ts'
 import { WorkflowRun } from './run.ts'
 import { UpdateWriter } from './update-writer.ts'
+import type { WorkflowEntry } from './workflow-table.ts'
+import { workflowsIn } from './workflow-table.ts'
 
 /** An actor that has to move waits this long for its steps. Moves that are only suggested do not begin during one. */
 const LAST_STEPS_MS = 5000
@@ -60,7 +61,7 @@ export class WorkflowRuns implements Companion {
   constructor(parts: CompanionParts) {
     this.#parts = parts
     this.#updates = new UpdateWriter(parts, () => this.running)
-    const resumed = parts.cameWithObject ? parts.log.taskQueue.workflows.heads : []
+    const resumed = parts.cameWithObject ? workflowsIn(parts.log.taskQueue).heads : []
     this.#resumed = new Set(resumed.map(({ key }) => key))
   }
 
@@ -78,7 +79,9 @@ export class WorkflowRuns implements Companion {
     return this.size * RUN_BYTES
   }
   get awaitsChange(): boolean {
-    return this.#parts.log.taskQueue.workflows.openNames().some(({ kind }) => kind === 'until')
+    return workflowsIn(this.#parts.log.taskQueue)
+      .openSteps()
+      .some(({ kind }) => kind === 'until')
   }
   /** The end of the first wait. Infinity if none has an end. */
   get dueAt(): number {
@@ -95,7 +98,7 @@ export class WorkflowRuns implements Companion {
   /** Takes over from the object that has passivated. */
   inherit(note: SleepNote): void {
     const claims = Map.groupBy(note.places, ({ workflow }) => workflow)
-    for (const workflow of this.#parts.log.taskQueue.workflows.all()) {
+    for (const workflow of workflowsIn(this.#parts.log.taskQueue).all()) {
       const { id, key, failure } = workflow.head
       if (failure !== undefined) continue
       const places = claims.get(key) ?? []
@@ -110,7 +113,7 @@ export class WorkflowRuns implements Companion {
   /** Ends the runs that only wait, because memory is short and their actor cannot leave it. */
   shed(): void {
     for (const [id, run] of this.#runs) {
-      const workflow = this.#parts.log.taskQueue.workflows.get(id)
+      const workflow = workflowsIn(this.#parts.log.taskQueue).get(id)
       if (!workflow || !run.isQuiet || run.isHeld || run.hasOverdue || !onlyWaits(workflow, [])) continue
       this.#runs.delete(id)
       this.#makeDormant(workflow, run.takePlaces())
@@ -126,7 +129,7 @@ export class WorkflowRuns implements Companion {
 
   /** Gives up all claims, for the time in which the actor sleeps. */
   bequeath(): Pick<SleepNote, 'dueAt' | 'places'> {
-    const open = this.#parts.log.taskQueue.workflows
+    const open = workflowsIn(this.#parts.log.taskQueue)
       .all()
       .filter(({ head }) => head.failure === undefined && !this.#runs.get(head.id)?.isHeld)
     const places = open.map(
@@ -140,11 +143,11 @@ export class WorkflowRuns implements Companion {
   }
 
   start(): void {
-    if (this.#parts.log.taskQueue.workflows.heads.length > 0) this.#follow()
+    if (workflowsIn(this.#parts.log.taskQueue).heads.length > 0) this.#follow()
   }
 
   tasksChanged(changes: readonly TaskQueueChange[]): void {
-    if (changesWorkflows(changes)) this.#follow()
+    if (changesSectionsVisibly(changes)) this.#follow()
   }
 
   /** Begins and stops runs, so that they match the task queue. */
@@ -152,14 +155,14 @@ export class WorkflowRuns implements Companion {
     const { log, taskQueue } = this.#parts
     if (!taskQueue.mayBeginWork()) return
     for (const [id, { head, places }] of this.#dormant)
-      if (log.taskQueue.workflows.get(id)?.head !== head && this.#dormant.delete(id))
+      if (workflowsIn(log.taskQueue).get(id)?.head !== head && this.#dormant.delete(id))
         for (const place of places) place.free()
     for (const [id, run] of this.#runs) {
-      const workflow = log.taskQueue.workflows.get(id)
+      const workflow = workflowsIn(log.taskQueue).get(id)
       if (workflow && run.isOf(workflow) && workflow.head.failure === undefined) run.follow(workflow.head)
       else if (this.#runs.delete(id)) run.stop()
     }
-    for (const workflow of log.taskQueue.workflows.all()) {
+    for (const workflow of workflowsIn(log.taskQueue).all()) {
       const { id, failure } = workflow.head
       if (failure === undefined && !this.#runs.has(id) && !this.#dormant.has(id)) this.#run(workflow, [])
     }

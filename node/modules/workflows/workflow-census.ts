@@ -4,7 +4,6 @@
 
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import type { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
-import type { StepEntry } from '../../../checkpoint/records/workflows.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
@@ -23,6 +22,8 @@ import {
   placeInList,
   type WorkflowsWanted,
 } from './open-workflow-requests.ts'
+import type { StepEntry } from './workflow-table.ts'
+import { workflowsIn } from './workflow-table.ts'
 
 /** Each takes some hundred bytes while somebody looks. */
 const MOST_ACTORS = 100_000
@@ -173,8 +174,8 @@ export class WorkflowCensus {
 }
 
 /** Without the failed ones, which are dead letters. */
-const openIn = (actor: ActorKey, { workflows }: TaskQueue): readonly OpenWorkflow[] =>
-  workflows
+const openIn = (actor: ActorKey, taskQueue: TaskQueue): readonly OpenWorkflow[] =>
+  workflowsIn(taskQueue)
     .all()
     .filter(({ head }) => head.failure === undefined)
     .map(({ head: { id, method, startedAt, isCancelled }, steps }) => ({

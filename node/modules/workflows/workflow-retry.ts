@@ -6,7 +6,7 @@
 // The records show only that a name has begun after an error. It may also belong to another branch, which simply went
 // on. A dry run tells them apart (./run.ts): it withholds the errors, and sees which names the code still reaches.
 
-import type { StepEntry } from '../../../checkpoint/records/workflows.ts'
+import type { StepEntry } from './workflow-table.ts'
 
 /** The names that may have had an effect, in the order of their beginnings. */
 export const begunAmong = (steps: readonly StepEntry[]): readonly StepEntry[] =>

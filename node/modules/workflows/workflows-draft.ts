@@ -1,26 +1,17 @@
-// What a running call does to its actor's workflows. These are only changes of the task queue: ../workflow/ follows them.
+// What a running call does to its actor's workflows. These are only changes of the task queue: runs.ts follows them.
 
-import type { TaskQueue, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
-import type { StepEntry, WorkflowHead } from '../../../checkpoint/records/workflows.ts'
+import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { BadInputError, TaskQueueFullError, UnknownMethodError } from '../../api/errors.ts'
 import type { WorkflowsView } from '../../api/running-call.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
-import { checkId, MAX_WORKFLOWS, storedArguments } from '../../kernel/task-queue/limits.ts'
-import type { TaskQueueServices } from '../../kernel/task-queue/services.ts'
+import { withdrawLetter } from '../../kernel/task-queue/failed-work.ts'
+import { checkId, storedArguments } from '../../kernel/task-queue/limits.ts'
+import type { ProvidedWorkflows, SectionDraftInit } from '../../kernel/task-queue/task-queue-draft.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { traceForLater } from '../../ports/tracing.ts'
 import { begunAmong, failedAfter, reopened } from './workflow-retry.ts'
-
-export interface WorkflowsDraftInit extends Pick<TaskQueueServices, 'withdrawLetter'> {
-  readonly taskQueue: TaskQueue
-  readonly info: TypeInfo
-  /** The next number [task-numbers-increase]. */
-  readonly take: () => number
-  /** The ID for the seed of new work, which `what` describes and which has taken that number. */
-  readonly seedFor: (what: string, n: number) => string
-  /** Wall-clock milliseconds. */
-  readonly wall: () => number
-}
+import type { StepEntry, WorkflowHead } from './workflow-table.ts'
+import { MAX_WORKFLOWS, removeWorkflow, storeHead, storeSteps, workflowsIn } from './workflow-table.ts'
 
 export const workflowStatus = ({
   id,
@@ -36,43 +27,34 @@ export const workflowStatus = ({
   ...(failure && { error: failure.text }),
 })
 
-export const withQueued = (head: WorkflowHead): WorkflowStatus[] =>
+const withQueued = (head: WorkflowHead): WorkflowStatus[] =>
   head.next
     ? [workflowStatus(head), { ...workflowStatus(head.next), status: 'queued' }]
     : [workflowStatus(head)]
 
 /** Removes a workflow, and begins the one that has waited for its ID. */
 export const endOf = ({ id, next }: WorkflowHead): TaskQueueChange[] =>
-  next
-    ? [
-        ['finished', id],
-        ['workflow', next],
-      ]
-    : [['finished', id]]
+  next ? [removeWorkflow(id), storeHead(next)] : [removeWorkflow(id)]
 
 export class WorkflowsDraft implements WorkflowsView {
-  readonly #init: WorkflowsDraftInit
-  /** In onActivate, which can run at any time, and so must not replace a failed workflow. */
-  readonly #isStart: boolean
-  readonly #changes: TaskQueueChange[]
+  readonly #init: SectionDraftInit
   readonly #heads: Map<string, WorkflowHead>
   /** The key of the workflow whose turn this is. */
   own: string | undefined
 
-  constructor(init: WorkflowsDraftInit, changes: TaskQueueChange[], isStart: boolean) {
-    this.#isStart = isStart
+  constructor(init: SectionDraftInit) {
     this.#init = init
-    this.#changes = changes
-    this.#heads = new Map(init.taskQueue.workflows.heads.map((head) => [head.id, head]))
+    this.#heads = new Map(workflowsIn(init.taskQueue).heads.map((head) => [head.id, head]))
   }
 
   start(id: string, method: string, values: readonly unknown[]): boolean {
-    const { info, take, seedFor, wall } = this.#init
+    const { info, take, seedFor, wall, isStart } = this.#init
     checkId('a workflow', id)
     checkRunnable(info, method)
     const args = storedArguments('a workflow', info.name, method, values)
     const before = this.#heads.get(id)
-    if (this.#isStart && before?.failure !== undefined) return false
+    // onActivate can run at any time, and so must not replace a failed workflow.
+    if (isStart && before?.failure !== undefined) return false
     const open = before?.failure === undefined ? before : undefined
     const isOwn = open?.key === this.own
     // A loop must not escape from its cancellation by starting its successor.
@@ -119,31 +101,38 @@ export class WorkflowsDraft implements WorkflowsView {
 
   /** Retries or drops a failed workflow for its dead letter, unless the workflow was replaced meanwhile. */
   resolve(how: 'retry' | 'drop', id: string, key: string): void {
-    const workflow = this.#init.taskQueue.workflows.get(id)
+    const workflow = workflowsIn(this.#init.taskQueue).get(id)
     if (workflow?.head.key !== key || workflow.head.failure === undefined) return
-    if (how === 'drop') return void this.#changes.push(...endOf(workflow.head))
+    if (how === 'drop') return void this.#init.changes.push(...endOf(workflow.head))
     const head = { ...workflow.head, failure: undefined, isUnfit: undefined }
     if (workflow.head.isUnfit) return this.#set(head)
     const steps = [...workflow.steps.values()]
     const failed = failedAfter(steps, begunAmong(steps).at(-1)?.tick ?? 0) // [retry-keeps-handled-errors]
     // Whoever retries a restored workflow has checked what it did before [step-calls-outlast-restore].
     this.#set({ ...head, restored: undefined, needsDryRun: failedAfter(steps, 0).length > failed.length })
-    for (const step of steps) {
-      const isStuck = step.end ? failed.includes(step) : step.kind === 'step'
-      if (isStuck || (head.isCancelled && isSkipped(step))) this.#changes.push(['step', id, reopened(step)])
-    }
+    const isStuck = (step: StepEntry): boolean => (step.end ? failed.includes(step) : step.kind === 'step')
+    const again = steps.filter((step) => isStuck(step) || (head.isCancelled && isSkipped(step)))
+    this.#init.changes.push(...storeSteps(id, again.map(reopened)))
   }
 
   #set(head: WorkflowHead, drawn = 0): void {
     this.#heads.set(head.id, head)
-    this.#changes.push(['workflow', head, drawn])
+    this.#init.changes.push(storeHead(head, drawn))
   }
 
   #remove({ id, key, failure }: WorkflowHead): void {
     this.#heads.delete(id)
-    this.#changes.push(['finished', id])
-    if (failure !== undefined) this.#changes.push(this.#init.withdrawLetter(this.#init.take(), key))
+    this.#init.changes.push(removeWorkflow(id))
+    if (failure !== undefined) this.#init.changes.push(withdrawLetter(this.#init.take(), key))
   }
+}
+
+export const providedWorkflows: ProvidedWorkflows = {
+  draft: (draft) => draft.section(WorkflowsDraft),
+  listing: (taskQueue) => {
+    const { heads } = workflowsIn(taskQueue)
+    return () => heads.flatMap(withQueued)
+  },
 }
 
 /** A cancellation has kept its function from running. Corrected code may declare that it has to run. */

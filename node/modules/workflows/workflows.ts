@@ -15,11 +15,15 @@ import { HINT_MS, type LimitGrant, SLOT } from './limit-reports.ts'
 import { limiterOn } from './limiter.ts'
 import { OpenWorkflows } from './open-workflows.ts'
 import { WorkflowRuns } from './runs.ts'
+import { WORKFLOW_SECTION, workflowsIn } from './workflow-table.ts'
+import { providedWorkflows } from './workflows-draft.ts'
 
 export class Workflows implements Module {
   readonly actors: readonly ActorClass[]
+  readonly sections = [WORKFLOW_SECTION]
+  readonly provides = { workflows: providedWorkflows }
   readonly companion: CompanionType = {
-    isNeeded: ({ log }) => log.taskQueue.workflows.heads.length > 0,
+    isNeeded: ({ log }) => workflowsIn(log.taskQueue).heads.length > 0,
     make: (actor) => new WorkflowRuns(actor),
   }
   readonly open: OpenWorkflows

@@ -2,6 +2,7 @@
 
 import type { AlarmEntry, TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { WorkflowTimeline } from '../../api/workflow-types.ts'
+import { workflowsIn } from '../../modules/workflows/workflow-table.ts'
 import { workflowStatus } from '../../modules/workflows/workflows-draft.ts'
 import { count } from './explain.ts'
 
@@ -31,17 +32,20 @@ function alarmText({ id, method, at, every, failures }: AlarmEntry): string {
 }
 
 /** Without results, which may be large or private. */
-export const timelines = ({ workflows }: TaskQueue): readonly WorkflowTimeline[] =>
-  workflows.all().map(({ head, steps }) => ({
-    ...workflowStatus(head),
-    steps: [...steps.values()].map(({ name, kind, attempts, at, dueAt, errors, isRunning, end }) => ({
-      name,
-      kind,
-      status: end?.how ?? (isRunning ? 'running' : head.failure && errors.length > 0 ? 'failed' : 'waiting'),
-      attempts,
-      startedAt: at,
-      ...(end && { endedAt: end.at }),
-      ...(dueAt !== undefined && { dueAt }),
-      errors,
-    })),
-  }))
+export const timelines = (taskQueue: TaskQueue): readonly WorkflowTimeline[] =>
+  workflowsIn(taskQueue)
+    .all()
+    .map(({ head, steps }) => ({
+      ...workflowStatus(head),
+      steps: [...steps.values()].map(({ name, kind, attempts, at, dueAt, errors, isRunning, end }) => ({
+        name,
+        kind,
+        status:
+          end?.how ?? (isRunning ? 'running' : head.failure && errors.length > 0 ? 'failed' : 'waiting'),
+        attempts,
+        startedAt: at,
+        ...(end && { endedAt: end.at }),
+        ...(dueAt !== undefined && { dueAt }),
+        errors,
+      })),
+    }))

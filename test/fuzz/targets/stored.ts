@@ -53,6 +53,7 @@ import type { ActorKey, BootId, LogKey, StoreId } from '../../../mesh/ids.ts'
 import type { Pointer } from '../../../mesh/log-types.ts'
 import { BadInputError } from '../../../node/api/errors.ts'
 import { readSource } from '../../../node/modules/past/archive/archive-reader.ts'
+import { storeHead, storeSteps, WORKFLOW_SECTION } from '../../../node/modules/workflows/workflow-table.ts'
 import * as samples from '../../../node/net/transport/test-support/samples.ts'
 import * as envelopes from '../envelopes.ts'
 import { type Targets, target } from '../target.ts'
@@ -100,22 +101,25 @@ const none = Uint8Array.of(0x80)
 const calls: CallTableData = [[boot, 1, 1, [[1, '', none, 1]]]]
 const callKey = { name: 'k', digest: 'd', n: 2, floor: 1, isSession: true }
 const keys: KeyTableData = [['k', 9, 1, [[1, 'd', none, false, 1]]]]
+const progress = { count: 1, at: 8, n: 2, seedId: 't', call: { caller: boot, n: 1, path: '' } }
+const workflow = { id: 'w', key: 'k', method: 'm', args: none, version: 0, startedAt: 1 }
+const step = {
+  name: 's',
+  kind: 'step',
+  at: 1,
+  tick: 1,
+  attempts: 1,
+  n: 6,
+  isRunning: true,
+  errors: [],
+} as const
 const taskQueue: TaskQueueData = [
   2,
-  [[1, life.actor, 0, 'm', none, none]],
-  [['a', 9, 0, 'm', none, 0, 0, { trace: { a: 'b' }, plannedAt: 8 }]],
   [
-    [
-      false,
-      { count: 1, at: 8, n: 2, seedId: 't', call: { caller: boot, n: 1, path: '' } },
-      'k',
-      2,
-      callKey,
-      'm',
-      none,
-      9,
-      { id: 's', at: 1 },
-    ],
+    ['send', 1, life.actor, 0, 'm', none, none],
+    ['set', 'a', 9, 0, 'm', none, 0, { trace: { a: 'b' }, plannedAt: 8, failures: 1 }],
+    ['entered', 'k', 2, callKey, 'm', none, 9, { id: 's', at: 1 }, undefined, undefined, 1, progress, false],
+    storeHead(workflow),
   ],
 ]
 const changes: readonly TaskQueueChange[] = [
@@ -130,6 +134,7 @@ const changes: readonly TaskQueueChange[] = [
   ['entered', 'l', 5, callKey, 'm', none, 9, { id: 's', at: 1, throws: 1, key: 'k' }],
   ['interrupted', 'l'],
   ['ended', 'k'],
+  ...storeSteps('w', [step]),
   ['health', { failures: 1, haltedBy: 'why', kills: 1, countedCrashes: 1 }],
 ]
 const patches = [
@@ -260,7 +265,7 @@ export const stored: Targets = {
     seeds: blocks,
     envelope: envelopes.block,
     refusal: Error,
-    read: (bytes) => replay(life, [bytes], makeRef),
+    read: (bytes) => replay(life, [bytes], makeRef)?.taskQueue.sections.readAll([WORKFLOW_SECTION]),
   }),
   'large-snapshots': target({
     seeds: [large],

@@ -32,7 +32,7 @@ export function passiveOf({
     before,
     ...(absence && { absence, endedAt }),
     ...(isHalted && { isHalted }),
-    ...(taskQueue.workflows.heads.length > 0 && { hasWorkflows: true }),
+    ...(taskQueue.sections.size > 0 && { hasWorkflows: true }),
   }
 }
 

@@ -48,6 +48,13 @@ import type { Directory } from '../../../kernel/admin/directory.ts'
 import { MAX_NAME, type Target } from '../../../kernel/call/target.ts'
 import { setTo } from '../../../kernel/task-queue/alarms.ts'
 import { KV_TYPE, RESTORE, refuseReserved } from '../../../kernel/type/reserved.ts'
+import {
+  removeWorkflow,
+  storeHead,
+  storeSteps,
+  WORKFLOW_SECTION,
+  workflowsIn,
+} from '../../workflows/workflow-table.ts'
 import { ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'
 import { lengthOf } from '../archive/moment.ts'
 import type { PastParts } from '../parts.ts'
@@ -517,15 +524,17 @@ function isAwaited({ sender, n, incarnation }: Pending, target: Found): boolean 
 /** The changes that give another incarnation the alarms and workflows that this one had `at` a time before `now`. */
 function plansOf({ taskQueue }: PastActor, at: number, now: number): readonly TaskQueueChange[] {
   const changes = [...taskQueue.alarms()].map((alarm) => setTo(alarm, alarm.plannedAt ?? alarm.at))
+  taskQueue.sections.readAll([WORKFLOW_SECTION]) // Throws for another section, which would be lost here.
   // The numbers of steps belong to the old incarnation. A failed workflow fails again, and so gets a new dead letter.
-  for (const { head, steps } of taskQueue.workflows.all()) {
+  for (const { head, steps } of workflowsIn(taskQueue).all()) {
     const open = [...steps.values()].filter(({ end }) => end === undefined)
     const hasSlept = open.length > 0 && open.every(({ kind, dueAt = 0 }) => kind === 'sleep' && dueAt > now)
     // [step-calls-outlast-restore]
     const restored =
       hasSlept || head.restored === 'long ago' ? head.restored : now - at < KEY_MS ? 'lately' : 'long ago'
-    changes.push(['finished', head.id], ['workflow', { ...head, failure: undefined, restored }])
-    for (const step of steps.values()) changes.push(['step', head.id, { ...step, n: 0 }])
+    const unnumbered = Array.from(steps.values(), (step) => ({ ...step, n: 0 }))
+    changes.push(removeWorkflow(head.id), storeHead({ ...head, failure: undefined, restored }))
+    changes.push(...storeSteps(head.id, unnumbered))
   }
   return changes
 }

@@ -1,7 +1,30 @@
-// The workflows in an actor's task queue: what each was started with, and the progress of its steps.
+// The workflows of an actor, as a section of its task queue: what each was started with, and the progress of its steps.
 
-import { bytes, count, flag, list, number, object, oneOf, optional, record, text } from '../shapes.ts'
-import { kept } from './kept.ts'
+import { kept } from '../../../checkpoint/records/kept.ts'
+import type { Section, SectionChange, SectionType } from '../../../checkpoint/records/sections.ts'
+import { type Restored, restored } from '../../../checkpoint/records/seed.ts'
+import type { TaskQueue, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import {
+  bytes,
+  count,
+  flag,
+  list,
+  number,
+  object,
+  oneOf,
+  optional,
+  type Reader,
+  record,
+  text,
+  tuple,
+} from '../../../checkpoint/shapes.ts'
+
+/** Open and failed workflows. Each start of the actor runs the open ones. */
+export const MAX_WORKFLOWS = 100
+/** Names of one workflow. More are probably a loop without an end. */
+export const MAX_NAMES = 1000
+/** Bytes of the results of all workflows. */
+export const MAX_RESULT_BYTES = 16 * 1024 * 1024
 
 /** An error, for people. Times here are wall-clock milliseconds. */
 export interface Setback {
@@ -21,10 +44,6 @@ export interface WorkflowStart {
   readonly startedAt: number
   readonly trace?: Readonly<Record<string, string>> | undefined
 }
-
-/** A restore has brought a workflow back, whose further steps may have run before. `long ago`: their keys may have expired. */
-export type Restored = 'lately' | 'long ago'
-export const restored = optional(oneOf<Restored>('lately', 'long ago'))
 
 export interface WorkflowHead extends WorkflowStart {
   readonly restored?: Restored | undefined
@@ -91,7 +110,7 @@ const start = {
   startedAt: number,
   trace: optional(record(name, name)),
 }
-export const workflowHead = object<WorkflowHead>({
+const workflowHead = object<WorkflowHead>({
   ...start,
   isCancelled: optional(flag),
   next: optional(object<WorkflowStart>(start)),
@@ -100,7 +119,7 @@ export const workflowHead = object<WorkflowHead>({
   needsDryRun: optional(flag),
   restored,
 })
-export const stepEntry = object<StepEntry>({
+const stepEntry = object<StepEntry>({
   name,
   kind: oneOf('step', 'turn', 'until', 'sleep', 'race'),
   at: number,
@@ -118,16 +137,29 @@ export const stepEntry = object<StepEntry>({
   ),
 })
 
-const sizeOf = (step: StepEntry | undefined): number => step?.end?.value.length ?? 0
-const textsOf = (step: StepEntry | undefined): number =>
-  step?.errors.reduce((sum, { text }) => sum + text.length, step.name.length) ?? 0
+type WorkflowChange =
+  /** Adds a workflow, or changes it. `drawn`: the task number from which a new key was made. */
+  | readonly ['workflow', head: WorkflowHead, drawn?: number]
+  /** Adds steps to a workflow, or changes them. */
+  | readonly ['steps', id: string, steps: readonly StepEntry[]]
+  | readonly ['finished', id: string]
+
+const CHANGES: { readonly [Kind in WorkflowChange[0]]: Reader<WorkflowChange> } = {
+  workflow: tuple(name, workflowHead, optional(number)),
+  steps: tuple(name, name, list(stepEntry)),
+  finished: tuple(name, name),
+}
+const anyChange = tuple<WorkflowChange>(oneOf(...Object.keys(CHANGES)))
+
 const argumentsOf = (head: WorkflowHead | undefined): number =>
   (head?.args.length ?? 0) + (head?.next?.args.length ?? 0)
 
-export class WorkflowTable {
+export class WorkflowTable implements Section {
+  readonly openNumbers = new Set<number>()
   readonly #all = new Map<string, { head: WorkflowHead; readonly steps: Map<string, StepEntry> }>()
   #heads: readonly WorkflowHead[] | undefined
-  #bytes = 0
+  #resultBytes = 0
+  /** Of arguments, names and errors. */
   #otherBytes = 0
   #steps = 0
 
@@ -137,16 +169,19 @@ export class WorkflowTable {
     return this.#heads
   }
   /** Size of all outcomes. */
-  get bytes(): number {
-    return this.#bytes
+  get resultBytes(): number {
+    return this.#resultBytes
   }
-  /** Size of all arguments, names and errors. */
-  get otherBytes(): number {
-    return this.#otherBytes
+  get bytes(): number {
+    return this.#resultBytes + this.#otherBytes
   }
   /** The number of workflows and steps. */
   get size(): number {
     return this.#all.size + this.#steps
+  }
+  get dueAt(): number | undefined {
+    const open = this.openSteps()
+    return open.length === 0 ? undefined : open.reduce((at, { dueAt = at }) => Math.min(at, dueAt), Infinity)
   }
   get(id: string): WorkflowEntry | undefined {
     return this.#all.get(id)
@@ -155,16 +190,38 @@ export class WorkflowTable {
     return [...this.#all.values()]
   }
 
+  apply(value: unknown): number {
+    const change = CHANGES[anyChange(value)[0]](value)
+    switch (change[0]) {
+      case 'workflow':
+        this.#set(change[1])
+        return change[2] ?? 0
+      case 'steps':
+        for (const step of change[2]) this.#setStep(change[1], step)
+        return change[2].reduce((highest, { n }) => Math.max(highest, n), 0)
+      case 'finished':
+        this.#delete(change[1])
+        return 0
+    }
+  }
+
+  snapshot(): readonly WorkflowChange[] {
+    return this.all().flatMap(({ head, steps }): WorkflowChange[] => [
+      ['workflow', head],
+      ['steps', head.id, [...steps.values()]],
+    ])
+  }
+
   /** The steps that have begun and not ended, in workflows that have not failed. */
-  openNames(): readonly StepEntry[] {
+  openSteps(): readonly StepEntry[] {
     return this.all()
       .filter(({ head }) => head.failure === undefined)
       .flatMap(({ steps }) => [...steps.values()].filter(({ end }) => end === undefined))
   }
 
   /** With another key, it is a new workflow without steps. */
-  set(head: WorkflowHead): void {
-    if (this.#all.get(head.id)?.head.key !== head.key) this.delete(head.id)
+  #set(head: WorkflowHead): void {
+    if (this.#all.get(head.id)?.head.key !== head.key) this.#delete(head.id)
     const steps = this.#all.get(head.id)?.steps ?? new Map()
     const next = head.next && { next: { ...head.next, args: kept(head.next.args) } }
     this.#otherBytes += argumentsOf(head) - argumentsOf(this.#all.get(head.id)?.head)
@@ -172,27 +229,59 @@ export class WorkflowTable {
     this.#heads = undefined
   }
 
-  setStep(id: string, step: StepEntry): void {
+  #setStep(id: string, step: StepEntry): void {
     const steps = this.#all.get(id)?.steps
     if (steps === undefined) return
-    this.#bytes += sizeOf(step) - sizeOf(steps.get(step.name))
-    this.#otherBytes += textsOf(step) - textsOf(steps.get(step.name))
-    if (!steps.has(step.name)) this.#steps++
+    const before = steps.get(step.name)
+    if (before !== undefined) this.#count(before, -1)
+    this.#count(step, 1)
     steps.set(step.name, step.end ? { ...step, end: { ...step.end, value: kept(step.end.value) } } : step)
   }
 
-  delete(id: string): void {
-    for (const step of this.#all.get(id)?.steps.values() ?? []) {
-      this.#bytes -= sizeOf(step)
-      this.#otherBytes -= textsOf(step)
-      this.#steps--
-    }
+  #delete(id: string): void {
+    for (const step of this.#all.get(id)?.steps.values() ?? []) this.#count(step, -1)
     this.#otherBytes -= argumentsOf(this.#all.get(id)?.head)
     this.#all.delete(id)
     this.#heads = undefined
   }
+
+  /** Adds a step to the sums, or takes it out of them. */
+  #count({ name, n, errors, end }: StepEntry, sign: 1 | -1): void {
+    this.#steps += sign
+    this.#resultBytes += sign * (end?.value.length ?? 0)
+    this.#otherBytes += sign * errors.reduce((sum, { text }) => sum + text.length, name.length)
+    if (sign < 0) this.openNumbers.delete(n)
+    else if (n > 0) this.openNumbers.add(n)
+  }
 }
 
-/** The numbers under which its steps may still make calls. */
-export const numbersIn = (workflow: WorkflowEntry | undefined): readonly number[] =>
-  [...(workflow?.steps.values() ?? [])].flatMap(({ n }) => (n > 0 ? n : []))
+export const WORKFLOW_SECTION: SectionType<WorkflowTable> = {
+  name: 'workflows',
+  empty: () => new WorkflowTable(),
+}
+
+const NO_WORKFLOWS = new WorkflowTable()
+
+/** Throws if the section is damaged, unless a host has loaded the task queue, and so has read it already. */
+export const workflowsIn = (
+  taskQueue: TaskQueue,
+): Pick<WorkflowTable, 'heads' | 'resultBytes' | 'openSteps' | 'get' | 'all'> =>
+  taskQueue.sections.get(WORKFLOW_SECTION) ?? NO_WORKFLOWS
+
+const inSection = (change: WorkflowChange, effect?: SectionChange[3]): SectionChange =>
+  effect ? ['section', WORKFLOW_SECTION.name, change, effect] : ['section', WORKFLOW_SECTION.name, change]
+
+export const storeHead = (head: WorkflowHead, drawn = 0): SectionChange =>
+  inSection(['workflow', head, drawn], head.isCancelled ? 'cancels' : 'visible')
+
+/** No change if there are no steps. */
+export const storeSteps = (id: string, steps: readonly StepEntry[]): SectionChange[] =>
+  steps.length === 0 ? [] : [inSection(['steps', id, steps])]
+
+export const removeWorkflow = (id: string): SectionChange => inSection(['finished', id], 'cancels')
+
+/** The head that a change of {@link storeHead} stores. Undefined for any other change. */
+export function headIn([kind, section, change]: TaskQueueChange): WorkflowHead | undefined {
+  const own = kind === 'section' && section === WORKFLOW_SECTION.name ? (change as WorkflowChange) : undefined
+  return own?.[0] === 'workflow' ? own[1] : undefined
+}

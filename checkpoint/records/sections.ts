@@ -1,0 +1,142 @@
+// The parts of a task queue that belong to modules. Workflows are the example: their module stores "step `pay` of workflow
+// `order` has returned 42" as a change of its section, and that change is written, replayed and copied like any other.
+//
+// Records are replayed in many places, and most of those readers want only the state. So a replay does not interpret sections.
+// It collects their changes, and whoever needs a section reads them with that section's `SectionType`.
+//
+// - [unread-section-is-kept] A section that nobody has read keeps all its changes, and a snapshot repeats them. Asking what they
+//   mean, for example when the actor is due, throws. So a reader without the module neither loses nor misreads a section.
+
+/**
+ * `effect` tells the kernel what it cannot read from `change`. `visible`: the actor's methods can see the change, so watches run
+ * again. `cancels`: it is visible too, and removes work, so it is allowed while a disk is full.
+ */
+export type SectionChange = readonly [
+  'section',
+  name: string,
+  change: unknown,
+  effect?: 'visible' | 'cancels',
+]
+
+/** What a module stores for one actor. It may depend only on its changes [task-queue-replays]. */
+export interface Section {
+  /**
+   * Returns the highest task number in the change, or 0 [task-numbers-increase]. The change may come from a damaged record: if it
+   * has a wrong shape, this throws before anything is changed.
+   */
+  apply(change: unknown): number
+  /** The changes that rebuild this section from an empty one. */
+  snapshot(): readonly unknown[]
+  /** When its work has to wake the actor, in wall-clock milliseconds. Infinity: it waits without an end. Undefined: nothing waits. */
+  readonly dueAt: number | undefined
+  /** The task numbers under which its work may still make calls. They hold down the actor's low-water marks. */
+  readonly openNumbers: Iterable<number>
+  /** The number of its entries, and the bytes of their contents, for the weight of the actor. 0 entries: it has no work. */
+  readonly size: number
+  readonly bytes: number
+}
+
+/** A module lists these in `Module.sections`. */
+export interface SectionType<Own extends Section = Section> {
+  /** Stored with each change. */
+  readonly name: string
+  empty(): Own
+}
+
+const NONE: readonly never[] = []
+
+/** The sections of one task queue, and their sums. */
+export class Sections {
+  /** The highest task number in the changes that were read. */
+  last = 0
+  #types: readonly SectionType[]
+  // Allocated lazily: most actors have no section.
+  #read: Map<string, Section> | undefined
+  #unread: SectionChange[] | undefined
+
+  /** The changes of these `types` are read at once. */
+  constructor(types: readonly SectionType[]) {
+    this.#types = types
+  }
+
+  /** Undefined if that section was never changed. Throws if one of its changes has a wrong shape. */
+  get<Own extends Section>(type: SectionType<Own>): Own | undefined {
+    if (this.#unread?.some(([, name]) => name === type.name)) {
+      const section = type.empty()
+      for (const [, name, change] of this.#unread) if (name === type.name) this.#applyTo(section, change)
+      this.#add(type.name, section)
+      this.#unread = this.#unread.filter(([, name]) => name !== type.name)
+    }
+    return this.#read?.get(type.name) as Own | undefined
+  }
+
+  /** Reads all sections, now and from now on, as a host needs to. Throws if one is damaged, or is not among `types`. */
+  readAll(types: readonly SectionType[]): void {
+    this.#types = types
+    if (this.#unread === undefined) return
+    for (const type of types) this.get(type)
+    this.#checkAllRead()
+  }
+
+  apply(change: SectionChange): void {
+    const [, name, own] = change
+    const section = this.#read?.get(name) ?? this.#types.find((type) => type.name === name)?.empty()
+    if (section === undefined) {
+      this.#unread ??= []
+      this.#unread.push(change) // [unread-section-is-kept]
+    } else {
+      this.#applyTo(section, own)
+      this.#add(name, section)
+    }
+  }
+
+  snapshot(): readonly SectionChange[] {
+    const read = [...(this.#read ?? NONE)].flatMap(([name, section]) =>
+      section.snapshot().map((change): SectionChange => ['section', name, change]),
+    )
+    return [...read, ...(this.#unread ?? NONE)]
+  }
+
+  get dueAt(): number | undefined {
+    const all = this.#all
+    const times = all === NONE ? NONE : all.flatMap(({ dueAt }) => dueAt ?? NONE)
+    return times.length === 0 ? undefined : Math.min(...times)
+  }
+  /** A copy, which later changes leave as it is. */
+  get openNumbers(): readonly number[] {
+    const all = this.#all
+    return all === NONE ? NONE : all.flatMap(({ openNumbers }) => [...openNumbers])
+  }
+  get size(): number {
+    return this.#all.reduce(addSize, 0)
+  }
+  get bytes(): number {
+    return this.#all.reduce(addBytes, 0)
+  }
+
+  get #all(): readonly Section[] {
+    this.#checkAllRead()
+    return this.#read === undefined ? NONE : [...this.#read.values()]
+  }
+
+  /** [unread-section-is-kept] */
+  #checkAllRead(): void {
+    const name = this.#unread?.[0]?.[1]
+    if (name !== undefined)
+      throw new Error(
+        `its records have the section "${name.slice(0, 64)}", for which this runtime has no module`,
+      )
+  }
+
+  #add(name: string, section: Section): void {
+    this.#read ??= new Map()
+    this.#read.set(name, section)
+  }
+
+  #applyTo(section: Section, change: unknown): void {
+    this.last = Math.max(this.last, section.apply(change))
+  }
+}
+
+const addSize = (sum: number, { size }: Section): number => sum + size
+const addBytes = (sum: number, { bytes }: Section): number => sum + bytes
