@@ -372,7 +372,7 @@ class ProcessNode {
     const peer = this.#peer()
     if (peer && currentScope()) return peer.runtime.invokeOn(target).watch(method, values, options)
     const args =
-      peer?.runtime.client.queryOf(target, method, values).args ??
+      peer?.runtime.watches.queryOf(target, method, values).args ??
       encodedWithin(target, method, values, defaultLimits.maxBytes)
     return this.#reader(target.key, method, options, () => ({ target: referentOf(target), method, args }))
   }

@@ -55,7 +55,7 @@ function followAt(peer: Node, source: Source, { listener, relay, present }: Watc
     ? runtime.watches.subscriptions.announce(target, source.identity, hear, () => present!()!)
     : runtime.watches.subscriptions.follow(
         target,
-        runtime.client.queryOf(target, source.method, source.args),
+        runtime.watches.queryOf(target, source.method, source.args),
         hear,
         relay,
       )

@@ -113,9 +113,7 @@ export class Kernel {
   readonly culprits: Culprits
   readonly services: Services | undefined
   readonly provided: Provided = { ...NOT_PROVIDED }
-  readonly unhooked = {} as { inputs: () => HostingInit['inputs'] } & {
-    -readonly [Name in 'reportUse']: HostingInit[Name]
-  }
+  readonly unhooked = {} as { -readonly [Name in 'reportUse']: HostingInit[Name] }
   readonly #modules: Module[] = []
   readonly #guards = new WeakMap<TypeInfo, readonly Guard[]>()
   readonly #sections: SectionType[] = []
@@ -586,7 +584,6 @@ export class Kernel {
       deliver: (call, over, waits) => this.#client.deliver(call, over, waits),
       eraseLetters: (actor, signal) => this.deadLetters.eraseSurely(actor, signal),
       ...this.unhooked,
-      inputs: this.unhooked.inputs(),
       modules: this.#modules,
       guardsOf: this.#guardsOf,
       ranges: this.provided.ranges,

@@ -3,12 +3,13 @@
 import type { Invocation, Outcome } from '../../node/kernel/execute/executor.ts'
 import { LocalExecutor, type LocalExecutorInit } from '../../node/kernel/execute/local-executor.ts'
 import { isReserved } from '../../node/kernel/type/reserved.ts'
+import { Reading } from '../../node/modules/watches/index.ts'
 
 /** A method, a hook or a consumer that has not returned. */
 export interface Run {
   readonly work: Pick<Invocation, 'method'> & {
     readonly kind: Invocation['kind'] | 'consumer'
-    readonly scope: Pick<Invocation['scope'], 'chain' | 'waits' | 'watched'>
+    readonly scope: Pick<Invocation['scope'], 'chain' | 'waits' | 'interceptor'>
   }
   /** On the clock of {@link realMs}. */
   readonly since: number
@@ -25,8 +26,8 @@ export interface Runs {
 }
 
 export function waitsOutside({ work }: Run): boolean {
-  const { waits, watched } = work.scope
-  if (watched !== undefined) return watched.waiting === 0
+  const { waits, interceptor } = work.scope
+  if (interceptor instanceof Reading) return interceptor.waiting === 0
   return waits === undefined || (waits.calls !== undefined && waits.actors.length === 0)
 }
 

@@ -8,7 +8,6 @@ import { invariant } from '../../../mesh/invariant.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
-import type { WatchWork } from '../../modules/watches/live-query.ts'
 import { within } from '../../ports/timing.ts'
 import { killedForGood } from '../call/call-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
@@ -245,13 +244,6 @@ export class Activation {
     const { promise } = this.#serving
     this.#send('due')
     await promise
-  }
-
-  /** Rejects if the actor does not start. A stopping object still gives watches its last change. */
-  async forWatches(work: WatchWork): Promise<void> {
-    if (this.#live === undefined) await this.wake()
-    if (this.#live === undefined) throw new MeshUnavailableError(`${this.entry.key} does not serve`)
-    await this.#live.forWatches(work)
   }
 
   /** Resolves when the state or the tombstone needs none of the links that go. Rejects if the actor leaves. */

@@ -1,4 +1,5 @@
 // The hooks through which a module takes part in the life of one actor. They are members of its `Module` (../module.ts).
+// To follow an actor beyond one object, a module adds an observer instead (observers.ts).
 
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { TaskCompanion, TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
@@ -57,4 +58,12 @@ export interface CompanionParts extends LiveActorInit {
   readonly takeTurn: (work: () => Promise<void>) => void
   /** Makes one record, in a turn. `did` is its label in the history. */
   readonly commit: (patches: Uint8Array | undefined, changes: readonly TaskQueueChange[], did: string) => void
+  /**
+   * Runs work that only reads, when a read could: beside the calls, or in a turn [own-state-is-exclusive]. The work passes
+   * `overtakes` on to the executor, and asks `mayRead` before each method, because the object may have ended meanwhile.
+   */
+  readonly read: (work: (overtakes: boolean) => Promise<void>) => Promise<void>
+  readonly mayRead: () => boolean
+  /** Call it if a method has thrown [failure-discards-object]. */
+  readonly spoil: () => void
 }

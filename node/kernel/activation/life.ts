@@ -58,7 +58,7 @@ export type Phase =
 
 export interface Life {
   readonly phase: Phase
-  /** An alarm, a workflow, a watch or a restart needs an object, even if no call waits. */
+  /** An alarm, a module or a restart needs an object, even if no call waits. */
   readonly isDue: boolean
   readonly isLeaving: boolean
   /** A copy into the current journal runs beside the phases, so that compaction never waits for an actor's code. */
@@ -70,7 +70,7 @@ export const ASLEEP: Life = { phase: 'asleep', isDue: false, isLeaving: false, c
 export type LifeEvent =
   /** The mailbox has a new call. */
   | 'call'
-  /** An alarm, a workflow or a watch needs the object. */
+  /** An alarm or a module needs the object. */
   | 'due'
   /** An admin call is next in the mailbox. `kill` is an admin call that does not wait for running code. */
   | 'admin'
@@ -108,7 +108,7 @@ export type Effect =
   | 'kill'
   | 'interrupt'
   | 'copy'
-  /** Sends back all that waits: calls, copies and watches. */
+  /** Sends back all that waits: calls, copies, and those who wait for an object. */
   | 'redirect'
   /** Answers the calls that its last sends cause, because the tombstone waits for those. */
   | 'callbacks'

@@ -31,8 +31,6 @@ import { isEnding } from '../../../checkpoint/records/records.ts'
 import type { AlarmEntry } from '../../../checkpoint/records/task-queue.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { outside } from '../../api/running-call.ts'
-import type { WatchWork } from '../../modules/watches/live-query.ts'
-import { runWatched, type WatchedParts } from '../../modules/watches/watched-run.ts'
 import { sleep, within } from '../../ports/timing.ts'
 import { notFound, recreated, wasStopped } from '../call/call-errors.ts'
 import type { Executor } from '../execute/executor.ts'
@@ -113,7 +111,6 @@ export class LiveActor {
   #lastTurn: 'call' | 'between' = 'call'
   /** The call that goes on from a checkpoint, until it has its turn. */
   #resumed: Job | undefined
-  #watchedRuns = 0
 
   constructor(init: LiveActorInit, modules: readonly ActorModule[]) {
     this.#init = init
@@ -195,6 +192,9 @@ export class LiveActor {
       ...this.#init,
       taskQueue: this.taskQueue,
       cameWithObject,
+      read: (work) => this.#readForCompanion(work),
+      mayRead: () => this.isReadable,
+      spoil: () => this.#execution.spoil(),
       takeTurn: (work) => outside(() => queueMicrotask(() => this.#takeTurn(() => work().catch(failed)))),
       commit: (...change) => {
         this.#execution.recordOwn(...change)
@@ -261,14 +261,9 @@ export class LiveActor {
     return [...reads, ...this.companions.flatMap(({ running = [] }) => running)]
   }
 
-  /** Whether watches can read its state. */
+  /** Whether the object can still be read. */
   get isReadable(): boolean {
     return this.#isActive && !this.isSpoiled
-  }
-
-  /** Whether a watched method runs, or waits for an input. */
-  get runsWatches(): boolean {
-    return this.#watchedRuns > 0
   }
 
   /** A move now would interrupt a long call, or the work of a companion. */
@@ -286,7 +281,7 @@ export class LiveActor {
 
   /** Whether the actor has been idle since `time`. Pending alarms do not count, because they wake it. */
   isIdleSince(time: number, isUrgent = false): boolean {
-    if (this.#knownEntered?.finisher.isQuiet === false || this.runsWatches) return false
+    if (this.#knownEntered?.finisher.isQuiet === false) return false
     const isBusy = this.#jobs.size > 0 || this.#execution.running > 0 || this.#turn === 'taken'
     return this.#jobs.usedAt <= time && !isBusy && this.taskQueue.isQuiet(isUrgent)
   }
@@ -347,33 +342,18 @@ export class LiveActor {
     if (!this.#answersAtOnce(frame, reply)) this.#accept(this.#jobs.add(frame, reply))
   }
 
-  /** Does the work of watches: beside the calls like a read, or in a turn [own-state-is-exclusive]. */
-  forWatches(work: WatchWork): Promise<void> {
-    const go = (overtakes = false): Promise<void> => {
-      const parts: WatchedParts = {
-        ...this.#init,
-        mayRead: () => this.isReadable,
-        spoil: () => this.#execution.spoil(),
-        overtakes,
-      }
-      return work(
-        (feed, reading) => {
-          this.#watchedRuns++
-          return runWatched(parts, feed, reading).finally(() => this.#watchedRuns--)
-        },
-        (record) => this.log.whenDurable(record),
-      )
-    }
-    if (this.branch?.isVoting) return this.branch.ended.then(() => go()) // [reads-wait-for-outcome]
-    if (!this.#init.info.ownState || this.#isOver) return go()
+  /** See {@link CompanionParts.read}. */
+  #readForCompanion(work: (overtakes: boolean) => Promise<void>): Promise<void> {
+    if (this.branch?.isVoting) return this.branch.ended.then(() => work(false)) // [reads-wait-for-outcome]
+    if (!this.#init.info.ownState || this.#isOver) return work(false)
     return new Promise((resolve, reject) => {
-      const inTurn = (): Promise<void> => go().then(resolve, reject)
+      const inTurn = (): Promise<void> => work(false).then(resolve, reject)
       this.#takeTurn(inTurn)
       this.#overtaking?.add({
         isWaiting: () => this.#between!.includes(inTurn),
         overtake: () => {
           this.#between = this.#between!.filter((other) => other !== inTurn)
-          go(true).then(resolve, reject)
+          work(true).then(resolve, reject)
         },
       })
     })

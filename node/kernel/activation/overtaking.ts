@@ -1,4 +1,4 @@
-// The reads and watches of a class with `getState` wait for their turn [own-state-is-exclusive], which may be hours away. If
+// The reads of a class with `getState` wait for their turn [own-state-is-exclusive], which may be hours away. If
 // the class has a thread, they overtake a long method instead, and run on a second object (workers/reader.ts).
 
 import type { Clock } from '../../ports/ports.ts'

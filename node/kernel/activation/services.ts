@@ -6,8 +6,6 @@ import type { SectionType } from '../../../checkpoint/records/sections.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { RuntimeLimits } from '../../limits/runtime-limits.ts'
-import type { HostedWatches } from '../../modules/watches/hosted-watches.ts'
-import type { RecentCommits } from '../../modules/watches/recent-commits.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { RuntimeEvents } from '../../ports/runtime-events.ts'
 import type { Waits } from '../call/waits.ts'
@@ -65,8 +63,6 @@ export interface HostServices {
   readonly poisonChecks: PoisonChecks
   readonly elsewhere: Elsewhere
   readonly observers: Observers
-  readonly watches: HostedWatches
-  readonly commits: RecentCommits
   /** For one run of a method or hook of that actor. */
   readonly waits: (actor: ActorKey) => Waits
   readonly events: RuntimeEvents

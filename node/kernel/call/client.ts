@@ -4,7 +4,6 @@
 import { isBytes, isError } from '../../../checkpoint/realms.ts'
 import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
-import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { hasMethod, versionAt } from '../../../mesh/capabilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
@@ -22,7 +21,6 @@ import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
 import { checkCaller } from '../../driver/rights.ts'
 import { type RuntimeLimits, weightOfCall } from '../../limits/runtime-limits.ts'
-import type { Query } from '../../modules/watches/watch-frames.ts'
 import { MAX_TIMEOUT_MS, NO_LIMIT_MS, Sweep, sleep } from '../../ports/timing.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { typeOfError } from '../messages/error-type.ts'
@@ -55,11 +53,8 @@ const MANY_CALLS = 1000
 /** Calls that are due within this time get timers of their own. Otherwise each would cause a scan of all the others. */
 const DUE_SOON_MS = 100
 
-/** The arguments of a watch stay in memory at both ends, and are its key. */
-const MAX_QUERY_BYTES = 64 * 1024
-
 /** Arguments as values, or encoded. */
-type Arguments = readonly unknown[] | Uint8Array
+export type Arguments = readonly unknown[] | Uint8Array
 
 export class Client {
   readonly #services: CallServices
@@ -189,13 +184,11 @@ export class Client {
       if (scope === undefined) Bypass.note(target.key)
       else if (target.isOfNode && isTransactingMethod(scope))
         return withoutScope(() => this.#begin(target, method, args, options, how)) // [node-is-never-undone]
-      if (scope?.watched && how === 'call')
-        return scope.watched
-          .call(target, this.queryOf(target, method, args), options.mustExist === true)
-          .then(
-            (result) => ({ result }),
-            (error: unknown) => Promise.reject(about(target.key, error)),
-          )
+      if (scope?.interceptor && how === 'call')
+        return scope.interceptor.call(target, method, args, options.mustExist === true).then(
+          (result) => ({ result }),
+          (error: unknown) => Promise.reject(about(target.key, error)),
+        )
       const prepared = this.#prepare(scope, how, target, method, args, options)
       if (scope !== undefined && this.#isFullForNested(prepared)) return this.#refuseNested(scope, prepared)
       const weight = scope === undefined ? 0 : weightOfCall(prepared.args)
@@ -225,17 +218,6 @@ export class Client {
         else if (how === 'call' && this.#isFull(call)) this.#refuse().then(failed)
         else this.#start(scope, call, done, failed)
       })
-    } catch (error) {
-      throw about(target.key, error)
-    }
-  }
-
-  /** Encodes the method and arguments of a watch. Throws if they are invalid. */
-  queryOf(target: Target, method: string, values: Arguments): Query {
-    try {
-      this.#services.checkOpen()
-      this.#checkMethod(target, method, 'watch')
-      return { method, args: kept(this.#encode(target, method, values, MAX_QUERY_BYTES)) }
     } catch (error) {
       throw about(target.key, error)
     }
@@ -443,11 +425,16 @@ export class Client {
   }
 
   /** Throws if no peer has the method. Another peer may have a newer class than this one. */
-  #checkMethod({ info, type }: Target, method: string, how: How): void {
-    if (info === undefined) return
+  /** The class against which this peer can check the method. Undefined if only other peers have the class or the method. */
+  classToCheck({ info, type }: Target, method: string): Target['info'] {
+    if (info === undefined || info.allMethods.has(method)) return info
     const peers = this.#services.mesh.registry?.peers.values() ?? []
-    if (info.allMethods.has(method) || ![...peers].some((peer) => hasMethod(peer, type, method)))
-      checkMethod(info, method, how)
+    return [...peers].some((peer) => hasMethod(peer, type, method)) ? undefined : info
+  }
+
+  #checkMethod(target: Target, method: string, how: How): void {
+    const info = this.classToCheck(target, method)
+    if (info !== undefined) checkMethod(info, method, how)
   }
 
   *#all(): Iterable<OutgoingCall> {
@@ -455,8 +442,8 @@ export class Client {
     yield* this.#deliveries.keys()
   }
 
-  #encode(target: Target, method: string, args: Arguments, maxBytes = this.#limits.maxBytes): Uint8Array {
-    return encodedWithin(target, method, args, maxBytes)
+  #encode(target: Target, method: string, args: Arguments): Uint8Array {
+    return encodedWithin(target, method, args, this.#limits.maxBytes)
   }
 
   /** A call from inside an actor leaves once others may see the state that its method has seen [output-gate]. */

@@ -1,4 +1,4 @@
-// The calls and watches that the role `call` allows: those that an app makes. Only actors and the runtime
+// The calls that the role `call` allows: those that an app makes. Only actors and the runtime
 // of a host call in another's name, reach private methods, or read and replace a state.
 
 import { decodeArguments } from '../../../checkpoint/records/codec.ts'
@@ -19,7 +19,6 @@ import { GRANTS } from '../../../mesh/grants.ts'
 import { type ActorKey, isBoot, type PeerId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
 import { isAmong } from '../../../mesh/registry/roles.ts'
 import { singleActor } from '../../driver/registry-shapes.ts'
-import type { WatchFrame } from '../../modules/watches/watch-frames.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { DEAD_LETTERS_TYPE, isReserved } from '../type/reserved.ts'
 
@@ -45,12 +44,9 @@ export function isPlainCall(peer: PeerId, frame: CallFrame): boolean {
   return isForCallers(actor) || (typeOfActor(actor) === DEAD_LETTERS_TYPE && isFailedSend(frame))
 }
 
-/** Only live queries give a depth, and they run at hosts. */
-export const isPlainWatch = ({ actor, depth }: WatchFrame): boolean => !depth && isForCallers(actor)
-
 const BUILT_IN_GRANTS = new Map(Object.entries(GRANTS.builtIn))
 
-const isForCallers = (actor: ActorKey): boolean =>
+export const isForCallers = (actor: ActorKey): boolean =>
   !isReserved(actor) || isAmong('call', BUILT_IN_GRANTS.get(typeOfActor(actor)) ?? [])
 
 /** Longer than the causes, codes and names that an honest peer gives. Every list of the letters shows them. */

@@ -24,12 +24,10 @@ import {
 } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
-import type { Query } from '../../modules/watches/watch-frames.ts'
 import type { FlowRequest } from '../../modules/workflows/flow-requests.ts'
 import type { RunSpan } from '../../ports/tracing.ts'
 import type { Answer } from '../messages/frames.ts'
 import { toFrame } from '../messages/remote-error.ts'
-import type { Selection } from '../messages/selection.ts'
 import type { Attempt } from '../messages/transaction-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Bypass } from './bypass.ts'
@@ -70,8 +68,8 @@ export const besideCalls = <T>(work: () => T): T => runAs({ open: false, strayed
 
 /** A call's view of its actor's state. */
 export interface CallState {
-  /** The read set of a watched method. */
-  readonly reads?: { addPresence(): void; addEverything(): void } | undefined
+  /** The read set of a tracked read. */
+  readonly reads?: { addPart(name: string): void; addEverything(): void } | undefined
   /** Encodes the method's result. Call it before {@link finish}. */
   encodeResult(result: unknown): Uint8Array
   /** Returns the change as encoded patches, or undefined if there is none. Throws for values that cannot be stored. */
@@ -134,14 +132,15 @@ export interface InTransaction {
   addRange(range: Uint8Array): void
 }
 
-/** Answers the calls and queries of a watched method, with encoded results, and runs it again when they change (watches/reading.ts). */
-export interface WatchedReads {
-  /** How many of them have no answer yet. */
-  readonly waiting: number
-  call(target: Target, query: Query, mustExist: boolean): Promise<Uint8Array>
-  select(type: string, index: string, selection: Selection): Promise<Uint8Array>
-  /** `info`: the class that the reader has named, if any. */
-  state(actor: ActorKey, info: TypeInfo | undefined): Promise<Uint8Array>
+/** Answers the calls that a method makes, instead of their actors. A live query does that, to follow what it has read. */
+export interface CallInterceptor {
+  /** Resolves with the encoded result. Throws at once for an invalid call. */
+  call(
+    target: Target,
+    method: string,
+    args: readonly unknown[] | Uint8Array,
+    mustExist: boolean,
+  ): Promise<Uint8Array>
 }
 
 export const lateCall = (): StateError =>
@@ -157,7 +156,7 @@ interface Lease {
 
 export interface CallScopeInit {
   readonly transaction?: InTransaction | undefined
-  readonly watched?: WatchedReads | undefined
+  readonly interceptor?: CallInterceptor | undefined
   /** Takes the sends of code that has no actor. */
   readonly outbox?: Outbox | undefined
   /** Undefined in hooks, which may run again: the calls that they make get independent IDs. */
@@ -209,7 +208,7 @@ export class CallScope implements RunningCall {
   readonly transaction: InTransaction | undefined
   /** Defined in a transaction. */
   readonly bypass: Bypass | undefined
-  readonly watched: WatchedReads | undefined
+  readonly interceptor: CallInterceptor | undefined
   readonly #outbox: Outbox | undefined
   readonly seed: (() => Seed) | undefined
   /** How many random IDs the code has drawn. Undefined until it uses any ID of its context. */
@@ -247,7 +246,7 @@ export class CallScope implements RunningCall {
     this.transaction = init.transaction
     if (init.transaction) init.transaction.draft = draft
     this.bypass = init.transaction && new Bypass()
-    this.watched = init.watched
+    this.interceptor = init.interceptor
     this.#outbox = init.outbox
     this.seed = init.seed
     this.flow = init.flow

@@ -20,7 +20,7 @@ export const partOf = (value: unknown): Part | undefined =>
 /** What the parts of one call share. */
 export interface Whole {
   readonly isOver: boolean
-  /** Only in the run of a watch. */
+  /** Only in a tracked read. */
   readonly reads: Footprint | undefined
   readonly shield: Shield
   /** What the method gets in place of a stored object. */

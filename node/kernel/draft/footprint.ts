@@ -1,9 +1,6 @@
-// The places of an actor that a watched method has read, or that records have changed: a read set or a write set. It is
+// The places of an actor that a tracked read has used, or that records have changed: a read set or a write set. It is
 // a tree that follows the state, as a patch does.
 //
-// - [watch-contract] A watched method is a function of the state, the presences and its arguments, so the places that it
-//   has read say when its result can change. Nothing can observe a field of the object or the clock. A method that
-//   uses those is listed in `volatile`, gets no read set, and runs after each change.
 // - [footprint-only-widens] A footprint may cover more than was used, but never less. To stay small, it puts many keys
 //   together, as in `items[*].owner`, and in the end takes containers as a whole.
 
@@ -43,8 +40,9 @@ export class Footprint {
     this.root.isWhole = true
   }
 
-  addPresence(): void {
-    this.at(this.root, 'present').isWhole = true
+  /** Adds a part of the actor beside its state, such as a member of its context. */
+  addPart(name: string): void {
+    this.at(this.root, name).isWhole = true
   }
 
   /** Adds a member, which may be absent. `isExact`: its key is worth a name, even among many. */

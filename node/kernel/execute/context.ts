@@ -111,7 +111,7 @@ export class Context implements ActorContext, ContextData {
   }
 
   get present(): ActorContext['present'] {
-    namedCall(this)?.draft?.reads?.addPresence()
+    namedCall(this)?.draft?.reads?.addPart('present')
     return this.#reachable.present(this.key)
   }
 

@@ -35,8 +35,8 @@ export const versionOf = ({ copy, bytes, fields }: Version): Version => ({
 
 /** One run of a method, or of a hook, whose result nobody gets. */
 export interface Invocation {
-  /** `watch` is a read whose result is compared with the last one. `workflow` and `step` get no state. */
-  readonly kind: 'write' | 'read' | 'watch' | 'hook' | 'workflow' | 'step'
+  /** `tracked` is a read that reports what it has read, and leaves its result unencoded. `workflow` and `step` get no state. */
+  readonly kind: 'write' | 'read' | 'tracked' | 'hook' | 'workflow' | 'step'
   readonly method: string
   /** Runs this function of a workflow instead of the method (flow.ts). An unknown one does nothing. */
   readonly closure?: number | undefined
@@ -48,19 +48,21 @@ export interface Invocation {
   readonly isJob?: boolean
   readonly base: Version
   readonly scope: CallScopeInit
-  /** For a watch: called if its method returns a promise. */
+  /** If given, a method that returns a promise fails with an UnknownMethodError that has this message. */
+  readonly ifAsync?: string | undefined
+  /** For a tracked read: called if its method returns a promise. */
   readonly detach?: (() => void) | undefined
-  /** A read or a watch that must not use the object, although its class has `getState` (activation/overtaking.ts). */
+  /** A read that must not use the object, although its class has `getState` (activation/overtaking.ts). */
   readonly overtakes?: boolean | undefined
 }
 
 /** The result of a method, and its change of the state. `left`: it called other actors, or asked for a checkpoint. */
 export interface Done {
-  /** Encoded. Empty if a watch gets `value` instead. */
+  /** Encoded. Empty if a tracked read gets `value` instead. */
   readonly result: Uint8Array
   /** Has parts of the state on which the method ran, and stays as it is while that is held. */
   readonly value?: unknown
-  /** For a watch: all that its result depends on, if that is known. */
+  /** For a tracked read: all that its result depends on, if that is known. */
   readonly reads?: Place | undefined
   readonly patches: Uint8Array | undefined
   readonly left: boolean
@@ -84,7 +86,7 @@ export interface Executor {
   /** Its thread is busy with code that has run for a while. */
   readonly isComputing?: boolean
   /**
-   * Returns at once if the method returns no promise. Throws or rejects only with ExecutorLost, or for a read or a watch with
+   * Returns at once if the method returns no promise. Throws or rejects only with ExecutorLost, or for a read with
    * RunAgain. Such a run can also be lost alone, with the thread in which it ran.
    */
   run(work: Invocation): Outcome | Promise<Outcome>
@@ -126,7 +128,7 @@ export class ExecutorLost extends Error {
   override name = 'ExecutorLost'
 }
 
-/** A read or a watch has to be issued again, on the newest state. Used only inside the host. */
+/** A read has to be issued again, on the newest state. Used only inside the host. */
 export class RunAgain extends Error {
   override name = 'RunAgain'
 }

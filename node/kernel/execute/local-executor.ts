@@ -22,7 +22,7 @@ import { Footprint } from '../draft/footprint.ts'
 import { UnknownFields } from '../draft/unknown-fields.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type BuiltInActor, CHANGED } from '../type/reserved.ts'
-import { type TypeInfo, whyNoQuery } from '../type/type-info.ts'
+import type { TypeInfo } from '../type/type-info.ts'
 import { Context } from './context.ts'
 import {
   type Executor,
@@ -100,10 +100,9 @@ export class LocalExecutor implements Executor {
       const values = decodeArguments(work.args, this.#makeRef(scope)) as unknown[]
       const returned = scope.run(() => this.#call(work, values))
       if (!isPromise(returned)) return this.#returned(work, scope, draft, returned)
-      const refusal = work.kind === 'watch' ? whyNoQuery(this.#info, work.method) : undefined
-      if (refusal !== undefined) {
+      if (work.ifAsync !== undefined) {
         returned.then(undefined, () => {}) // nobody waits for it
-        throw refusal
+        throw new UnknownMethodError(work.ifAsync)
       }
       work.detach?.()
       return this.#returnedLater(work, scope, draft, returned)
@@ -152,13 +151,13 @@ export class LocalExecutor implements Executor {
     if (scope.bypass?.error()) return this.#threw(work, scope, draft, undefined) // [bypassed-is-loud]
     const { kind, method } = work
     const { maxBytes } = this.#limits
-    const isValue = kind === 'watch' && draft instanceof Draft
+    const isValue = kind === 'tracked' && draft instanceof Draft
     const value = isValue ? lasting(returned) : undefined
     const result = kind === 'hook' || isValue ? NOTHING : draft.encodeResult(returned)
     if (result.length > maxBytes) throw tooLarge('result', result.length, maxBytes)
     this.#close(scope)
     const patches = this.#info.ownState ? runAppCode(scope, () => draft.finish()) : draft.finish() // runs getState
-    if (kind === 'read' || kind === 'watch') refuseChange(this.#info, method, patches)
+    if (kind === 'read' || kind === 'tracked') refuseChange(this.#info, method, patches)
     this.#withinLimit(patches)
     const { left } = scope
     if (!isValue) return { result, patches, left, hasUsedId: scope.drawn !== undefined }
@@ -221,7 +220,7 @@ export class LocalExecutor implements Executor {
     const scope = new CallScope(init, this.#instance, draft, this.#strayed, this.#originOf(work))
     if (draft instanceof Draft) {
       draft.call = scope
-      draft.isRead = kind === 'read' || kind === 'watch'
+      draft.isRead = kind === 'read' || kind === 'tracked'
     }
     if (kind === 'write' || kind === 'hook') scope.checkpointer = this
     if (kind !== 'workflow' && kind !== 'step') openCall({ scope, kind, base: base.copy })
@@ -231,10 +230,16 @@ export class LocalExecutor implements Executor {
   #draft({ base: { copy }, kind, method, closure }: Invocation): CallState {
     const unknown = closure === STORE_UPDATES ? undefined : this.#unknown // Each update has kept them itself.
     return this.#info.ownState
-      ? new OwnCallState(this.#info.name, this.#instance, copy, kind === 'read' || kind === 'watch', unknown)
+      ? new OwnCallState(
+          this.#info.name,
+          this.#instance,
+          copy,
+          kind === 'read' || kind === 'tracked',
+          unknown,
+        )
       : new Draft(
           copy,
-          kind === 'watch' && !this.#info.volatile.has(method) ? new Footprint() : undefined,
+          kind === 'tracked' && !this.#info.volatile.has(method) ? new Footprint() : undefined,
           unknown,
         )
   }

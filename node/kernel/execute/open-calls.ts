@@ -20,7 +20,7 @@ import { Draft } from '../draft/draft.ts'
 
 interface OpenCall {
   readonly scope: CallScope
-  readonly kind: 'write' | 'read' | 'watch' | 'hook'
+  readonly kind: 'write' | 'read' | 'tracked' | 'hook'
   /** The state on which it began. */
   readonly base: object
 }

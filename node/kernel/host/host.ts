@@ -3,21 +3,16 @@
 // takes away. When the boot is over, a new host replaces this one, and nothing of the old boot can reach it
 // [fence-late-messages].
 
-import { isEnding, isKept, isTaken, isTombstone } from '../../../checkpoint/records/records.ts'
+import { isTombstone } from '../../../checkpoint/records/records.ts'
 import { asCommitted, type Replayed } from '../../../checkpoint/records/replay.ts'
 import type { PreparedEntry } from '../../../checkpoint/records/task-queue.ts'
 import { tryRead } from '../../../checkpoint/shapes.ts'
-import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, isBoot, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { singleActor } from '../../driver/registry-shapes.ts'
-import type { Feed } from '../../modules/watches/feed.ts'
-import type { Reading } from '../../modules/watches/reading.ts'
-import { runsMethod, type WatchFrame } from '../../modules/watches/watch-frames.ts'
-import { NOT_HERE, type Watchable } from '../../modules/watches/watched-actor.ts'
 import type { StepPlaces } from '../../modules/workflows/places.ts'
 import { Revisits } from '../../modules/workflows/revisits.ts'
 import { WorkflowCensus } from '../../modules/workflows/workflow-census.ts'
@@ -31,30 +26,21 @@ import { standingOf } from '../activation/callers.ts'
 import type { Conversion } from '../activation/converter.ts'
 import type { Jobs } from '../activation/jobs.ts'
 import { outcomeOf } from '../activation/outcomes.ts'
-import { START, workOf } from '../activation/poison-checks.ts'
-import {
-  callerGone,
-  inCycle,
-  leavesWithCaller,
-  noSuchActor,
-  notFound,
-  wasStopped,
-} from '../call/call-errors.ts'
+import { START } from '../activation/poison-checks.ts'
+import { callerGone, inCycle, leavesWithCaller, noSuchActor } from '../call/call-errors.ts'
 import type { Holder } from '../call/cycles.ts'
 import type { RefuseFrame } from '../messages/cycle-frames.ts'
 import type { Answer, CallFrame, CancelFrame, PollFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, MOVED, refusal } from '../messages/frames.ts'
 import type { Member, Name } from '../messages/member-requests.ts'
-import { toFrame } from '../messages/remote-error.ts'
 import { CompactionWriter } from '../storage/compaction/compaction-writer.ts'
 import { Compactor } from '../storage/compaction/compactor.ts'
 import { Uses } from '../storage/compaction/uses.ts'
 import { ALARM_LATE_MS } from '../task-queue/limits.ts'
 import { VOTING_MS } from '../transaction/limits.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
-import { entryIn, isStandIn, NO_INCARNATION } from '../type/actor-entry.ts'
+import { entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
-import { checkMethod } from '../type/type-info.ts'
 import { BusyThreads } from './busy-threads.ts'
 import { EarlyCalls } from './early-calls.ts'
 import { HandOvers } from './hand-overs.ts'
@@ -89,11 +75,11 @@ export interface HostedModule extends ActorModule {
 }
 
 export class Host {
+  readonly standIns: StandIns
   readonly census: WorkflowCensus
   readonly #init: HostParts
   readonly #residents: Residents
   readonly #activations: ReadonlyMap<ActorKey, Activation>
-  readonly #standIns: StandIns
   readonly #early: EarlyCalls
   readonly #seen = new SeenCalls()
   readonly #compactor: Compactor
@@ -121,7 +107,7 @@ export class Host {
         },
         leaves: (activation) => this.#passivator.leaves(activation),
       },
-      standIn: (frame, reply) => this.#standIns.receive(frame, reply),
+      standIn: (frame, reply) => this.standIns.receive(frame, reply),
       deleted: () => this.#compactor.deleted(),
     })
     const init = { ...services, residents }
@@ -131,7 +117,7 @@ export class Host {
     this.#revisits = revisits
     this.#residents = residents
     this.#activations = residents.awake
-    this.#standIns = new StandIns(init)
+    this.standIns = new StandIns(init)
     this.#early = new EarlyCalls(init.clock, init.limits.pendingBytes / 4)
     const uses = new Uses(init.mesh, () => residents.running())
     this.#compactor = new Compactor(init, compactionWriter, uses)
@@ -149,7 +135,7 @@ export class Host {
 
   /** Number of actors and stand-ins with an object here. */
   get count(): number {
-    return this.#activations.size + this.#standIns.count
+    return this.#activations.size + this.standIns.count
   }
   /** About the memory of the awake actors, and its limit, in bytes. */
   get actorMemory(): { readonly used: number; readonly limit: number } {
@@ -192,7 +178,7 @@ export class Host {
   *reads(): Iterable<object> {
     for (const [key, activation] of this.#activations)
       if (!isReserved(typeOfActor(key))) yield* activation.live?.reads() ?? []
-    yield* this.#standIns.reads()
+    yield* this.standIns.reads()
   }
 
   /** Whether a method of the app's actors is running here. */
@@ -297,11 +283,6 @@ export class Host {
     this.#handOvers.deadline = deadline
   }
 
-  /** See {@link Residents.arrivedAt}. */
-  arrivedAt(key: ActorKey): number {
-    return this.#residents.arrivedAt(key)
-  }
-
   /** See {@link Residents.with}. */
   readonly withResident: Residents['with'] = (key, work) => this.#residents.with(key, work)
 
@@ -311,7 +292,7 @@ export class Host {
     isSkippedIfUnfit: boolean,
   ): Promise<{ readonly conversion: Conversion; readonly bytes: number }> {
     const { key, shard } = resident
-    if (this.#openShard(key, shard.epoch) === undefined) throw new MeshUnavailableError(`${key} is moving`)
+    if (this.openShard(key, shard.epoch) === undefined) throw new MeshUnavailableError(`${key} is moving`)
     const activation = this.#residents.activationOf(resident)
     const conversion = await activation.convert(isSkippedIfUnfit)
     if (conversion === 'converted') this.#revisits.addActor(resident)
@@ -384,14 +365,14 @@ export class Host {
 
   member({ actor, epoch }: Name): Promise<Member | null> {
     return this.withSettled(actor, async ({ shard, last }) => {
-      if (this.#openShard(actor, epoch) === undefined) throw new Error('does not have its shard at present')
+      if (this.openShard(actor, epoch) === undefined) throw new Error('does not have its shard at present')
       const member = last && {
         incarnation: last.incarnation,
         absence: last.absence,
         endedAt: last.endedAt,
         ...(last.isHalted && { isHalted: true }),
       }
-      await this.#confirmExistence(actor, shard)
+      await this.confirmExistence(actor, shard)
       return member ?? null
     })
   }
@@ -400,7 +381,7 @@ export class Host {
    * Resolves when others may learn which incarnation the name has here: its creation or deletion is durable, and no other
    * owner has taken over. A creation that is lost with this host would look like a deletion to them.
    */
-  async #confirmExistence(actor: ActorKey, { options }: ShardEntry | ActorEntry): Promise<void> {
+  async confirmExistence(actor: ActorKey, { options }: ShardEntry | ActorEntry): Promise<void> {
     const log = this.#residents.inMemory(actor)?.activation?.log.now
     await Promise.all([log?.whenDurable(log.existenceChanged), this.#init.journals.confirm(options.class)])
   }
@@ -435,84 +416,8 @@ export class Host {
       for (const jobs of this.#jobsOf(frame.actor)) jobs.refuse(frame.id, answer)
   }
 
-  /** See {@link HostedWatchesInit.admit}. */
-  async admitWatch(frame: WatchFrame): Promise<ActorEntry | string> {
-    const { actor, epoch, method } = frame
-    const shard = isName(actor) ? this.#openShard(actor, epoch) : undefined
-    if (shard === undefined) return NOT_HERE
-    const info = this.#init.types.find(typeOfActor(actor))!
-    const resident = await this.withSettled(actor, (found) => found).catch(reasonOf)
-    if (typeof resident === 'string') return resident
-    const { last, activation } = resident
-    if (runsMethod(frame)) {
-      const why =
-        activation?.log.now?.taskQueue.health.haltedBy || this.#init.elsewhere.moveFor(shard, info, method)
-      if (why) return why
-      checkMethod(info, method, 'watch')
-    }
-    if (last !== undefined && last.absence === undefined) {
-      const entry = entryIn(shard, actor, last.incarnation)
-      // [client-repeat-is-suspect]. Watches run one after the other, so they are registered together before that.
-      if (shard.crashes && runsMethod(frame)) this.#init.poisonChecks.expect(entry, () => workOf(frame))
-      return entry
-    }
-    if (isEnding(last)) return 'it is being deleted'
-    if (!isKept(last)) {
-      if (info.hasStandIns || frame.depth) return entryIn(shard, actor, NO_INCARNATION)
-      if ((activation?.jobs.size ?? 0) > 0) return 'it is being created'
-    }
-    const error = isKept(last) ? wasStopped(actor) : notFound(actor, info.creates)
-    // Another owner may have created it by now.
-    return this.#confirmExistence(actor, shard).then(
-      () => Promise.reject(error),
-      () => NOT_HERE,
-    )
-  }
-
-  watchable(entry: ActorEntry): Watchable {
-    const { mesh, commits } = this.#init
-    const { key, epoch, incarnation } = entry
-    const { hasStandIns, creates } = this.#init.types.find(typeOfActor(key))!
-    // [input-outlasts-errors]
-    const showAbsence = async (feed: Feed, reading: Reading): Promise<boolean> => {
-      const { committed, image } = commits.asOf(key, reading.cut)
-      let hasRun = image === undefined || image.absence !== undefined
-      if (hasRun) feed.threw(toFrame(notFound(key, creates)), 0, committed)
-      // A transaction has deleted the actor since the cut, so its before-image needs an object.
-      else
-        await this.#standIns.forWatches({ actor: key, init: image!.init }, async (run) => {
-          hasRun = await run(feed, reading)
-        })
-      return hasRun
-    }
-    const isServed = (): boolean => {
-      const { last, activation } = this.#residents.inMemory(key) ?? {}
-      if (this.#openShard(key, epoch) === undefined || activation?.isLeaving) return false
-      if (isStandIn(entry)) return !isTaken(last)
-      return last === undefined || (last.incarnation === incarnation && !isTombstone(last))
-    }
-    return {
-      isServed,
-      read: async (work, init) => {
-        if (!isServed()) throw new MeshUnavailableError(NOT_HERE)
-        if (isStandIn(entry) && !hasStandIns) await work(showAbsence, async () => {})
-        else if (isStandIn(entry)) await this.#standIns.forWatches({ actor: key, init }, work)
-        else
-          await this.#residents.activationOf({ key, shard: this.#residents.shardOf(key)! }).forWatches(work)
-      },
-      isEnding: () => isEnding(this.#residents.inMemory(key)?.last),
-      decided: () => {
-        const activation = this.#activations.get(key)
-        if (activation?.log.now?.taskQueue.prepared) return activation.resolved()
-        return activation?.branch?.isVoting ? activation.branch.ended : undefined
-      },
-      confirm: () => this.#confirmExistence(key, entry), // [watch-only-committed]
-      losses: () => (mesh.registry?.lostOrdinals.length ?? 0) + (this.#residents.shardOf(key)?.losses ?? 0),
-    }
-  }
-
   /** The name's shard, if it is here in that epoch, and its hand-over has not begun. */
-  #openShard(actor: ActorKey, epoch: number): ShardEntry | undefined {
+  openShard(actor: ActorKey, epoch: number): ShardEntry | undefined {
     const shard = this.#residents.shardOf(actor)
     return shard?.epoch === epoch && !this.#isClosing && this.#residents.isOpen(shard) ? shard : undefined
   }
@@ -574,7 +479,7 @@ export class Host {
       this.#compactor.stop()
       for (const module of this.#modules) module.close?.()
       this.#waker.stop()
-      this.#standIns.stop({ kind: 'retry', why: 'its host is closing' })
+      this.standIns.stop({ kind: 'retry', why: 'its host is closing' })
       await Promise.all([this.#init.poisonChecks.close(), close([...this.#activations.values()])])
     }
     await within(clock, closeAll(), CLOSE_MS, undefined)
@@ -616,10 +521,9 @@ export class Host {
     this.#init.wakeUps.stop()
     this.#waker.stop()
     this.#init.journals.stop()
-    this.#init.commits.stop()
     const answer: Answer = { kind: 'retry', why: 'its host lost its journals' }
     this.#residents.stop(answer, error)
-    this.#standIns.stop(answer)
+    this.standIns.stop(answer)
     this.#init.observers.hostingChanged()
     this.#early.reroute((_frame, reply) => reply(answer))
   }
@@ -627,7 +531,7 @@ export class Host {
   /** The calls of the actor, and those of its stand-ins. */
   #jobsOf(actor: ActorKey): readonly Jobs[] {
     const own = this.#activations.get(actor)?.jobs
-    return [...(own ? [own] : []), ...this.#standIns.jobs(actor)]
+    return [...(own ? [own] : []), ...this.standIns.jobs(actor)]
   }
 
   /** Checks the shard and the caller. life.ts decides all that depends on the actor itself. */
@@ -680,7 +584,6 @@ export class Host {
     if (registry === undefined || this.#over) return
     mark()
     this.#seen.forget(registry)
-    this.#init.watches.check()
     this.#residents.follow()
     this.places.follow(new Set(registry.boots.keys().filter((boot) => standingOf(registry, boot) === 'live')))
     for (const shard of registry.shards.values())
@@ -700,4 +603,4 @@ export class Host {
 }
 
 /** Commands name actors in batches, and one name that the registry refuses would fail them all. */
-const isName = (actor: ActorKey): boolean => tryRead(singleActor, actor) !== undefined
+export const isName = (actor: ActorKey): boolean => tryRead(singleActor, actor) !== undefined

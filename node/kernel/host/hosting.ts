@@ -2,11 +2,6 @@
 // of this and makes a new one.
 
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
-import { cutsOf } from '../../modules/watches/cuts.ts'
-import { HostedWatches } from '../../modules/watches/hosted-watches.ts'
-import type { Inputs } from '../../modules/watches/inputs.ts'
-import { RecentCommits } from '../../modules/watches/recent-commits.ts'
-import { SharedStopwatch } from '../../modules/watches/stopwatch.ts'
 import type { ReportUse } from '../../modules/workflows/limit-reports.ts'
 import { StepPlaces } from '../../modules/workflows/places.ts'
 import { type RuntimeLogger, reportSend, whatFollows } from '../../ports/runtime-events.ts'
@@ -61,14 +56,11 @@ export interface HostingInit
   readonly modules: readonly HostedModule[]
   readonly culprits: Culprits
   readonly reportUse: ReportUse
-  readonly inputs: Inputs
 }
 
 export interface Hosting {
   readonly host: Host
   readonly journals: JournalWriter
-  readonly watches: HostedWatches
-  readonly commits: RecentCommits
   readonly initialState: Construct
 }
 
@@ -113,34 +105,10 @@ export function makeHosting(init: HostingInit): Hosting {
   const warn = ({ key }: Pick<ActorEntry, 'key'>, text: string, error: unknown): void =>
     logger.warn({ actor: key, err: plainError(toFrame(error)) }, text)
   const turns = new ActorTurns(clock, init.pause)
-  const commits: RecentCommits = new RecentCommits({
-    clock,
-    stamps: mesh.stamps,
-    mostBytes: init.limits.watchBytes / 2,
-    arrivedAt: (key) => host.arrivedAt(key),
-  })
-  const observers = new Observers()
-  observers.ofCommits.push(commits)
-  const watches: HostedWatches = new HostedWatches({
-    observers,
-    ...init.limits,
-    clock,
-    makeRef: init.makeRef,
-    inputs: init.inputs,
-    commits,
-    takeCut: cutsOf(mesh, clock),
-    stopwatch: new SharedStopwatch(clock),
-    turn: async () => turns.take(async () => {}),
-    admit: (frame) => host.admitWatch(frame),
-    watchable: (entry) => host.watchable(entry),
-    statusOf: (watcher) => mesh.registry?.boots.get(watcher)?.status,
-  })
   const host: Host = new Host(
     {
       ...init,
-      observers,
-      watches,
-      commits,
+      observers: new Observers(),
       boot,
       wakeUps,
       taskQueue: taskQueueServices(init, wakeUps),
@@ -180,7 +148,7 @@ export function makeHosting(init: HostingInit): Hosting {
     executor.end()
     return decodeUser(executor.initial, init.makeRef) as object
   }
-  return { host, journals, watches, commits, initialState }
+  return { host, journals, initialState }
 }
 
 function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServices {

@@ -1,7 +1,7 @@
 // A stand-in answers the reads of an actor that does not exist (activation/absent.ts). It is an object of the class with the
 // state from its constructor, served like any other, but never stored.
 //
-// - [stand-in-only-reads] A stand-in runs only reads and watches, and no hook. So it has nothing to store.
+// - [stand-in-only-reads] A stand-in runs only reads, and no hook. So it has nothing to store.
 // - [stand-in-expires] A stand-in ends shortly after its last call.
 // - [stand-in-yields-to-actor] Once the actor exists, running reads get `LAST_READS_MS` to end. Then they are retried at
 //   the actor, because they may wait for a change, which a stand-in never sees.
@@ -12,9 +12,6 @@ import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { isTaken } from '../../../checkpoint/records/records.ts'
 import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
-import type { Feed } from '../../modules/watches/feed.ts'
-import type { WatchWork } from '../../modules/watches/live-query.ts'
-import type { WatchFrame } from '../../modules/watches/watch-frames.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { LAST_READS_MS } from '../activation/drain.ts'
 import { Jobs } from '../activation/jobs.ts'
@@ -26,7 +23,6 @@ import { NO_ARGUMENTS } from '../call/target.ts'
 import { ExecutorLost, versionOf } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, MOVED, type Reply } from '../messages/frames.ts'
-import { toFrame } from '../messages/remote-error.ts'
 import type { JournalSide } from '../storage/write/journal-writer.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
@@ -50,7 +46,7 @@ const NO_JOURNAL: Pick<JournalSide, 'congested' | 'mark'> = {
   mark: () => {},
 }
 
-type Wanted = Pick<WatchFrame, 'actor' | 'init'>
+type Wanted = Pick<CallFrame, 'actor' | 'init'>
 
 export class StandIns {
   readonly #init: HostParts
@@ -93,10 +89,10 @@ export class StandIns {
     standIn.receive(frame, (answer) => reply(withAdvice(answer, standIn.info)))
   }
 
-  /** Leaves the work undone if no thread is free. It is then tried again. */
-  async forWatches(wanted: Wanted, work: WatchWork): Promise<void> {
+  /** Gives a module a stand-in that serves or has failed, and keeps it during `work`. Skips `work` if no thread is free. */
+  async use(wanted: Wanted, work: (standIn: StandIn) => Promise<void>): Promise<void> {
     const standIn = this.#find(wanted) ?? this.#make(wanted)
-    await standIn?.forWatches(work)
+    await standIn?.use(work)
   }
 
   stop(answer: Answer): void {
@@ -144,8 +140,8 @@ class StandIn {
   readonly #over = new AbortController()
   /** Resolves when it serves, or has failed. */
   readonly #started: Promise<void>
-  /** How many pieces of work its watches have begun. */
-  #watching = 0
+  /** The number of open calls of `use`. */
+  #users = 0
   #live: LiveActor | undefined
   /** Since when the actor is known to exist. */
   #createdAt: number | undefined
@@ -170,6 +166,13 @@ class StandIn {
   get hasObject(): boolean {
     return this.#live !== undefined
   }
+  get live(): LiveActor | undefined {
+    return this.#live
+  }
+  /** The answer that its calls got at its end. */
+  get ending(): Answer | undefined {
+    return this.#over.signal.reason
+  }
   get isOver(): boolean {
     return this.#over.signal.aborted
   }
@@ -182,22 +185,13 @@ class StandIn {
     if (job !== undefined) this.jobs.queue(job)
   }
 
-  /** A watch ends with a stand-in that fails, because the next one would fail, too. */
-  async forWatches(work: WatchWork): Promise<void> {
-    const fail = async (feed: Feed): Promise<boolean> => {
-      const end: Answer | undefined = this.#over.signal.reason
-      if (end?.kind === 'error') feed.fail(end.error, 0)
-      if (end?.kind === 'lost') feed.fail(toFrame(standInsLost(this.entry, feed.method, end.why)), 0)
-      return feed.hasFailed
-    }
-    this.#watching++
+  async use(work: (standIn: StandIn) => Promise<void>): Promise<void> {
+    this.#users++
     try {
       await this.#started
-      await (this.#live?.forWatches((run, whenDurable) =>
-        work(async (feed, reading) => (await run(feed, reading)) || fail(feed), whenDurable),
-      ) ?? work(fail, async () => {}))
+      await work(this)
     } finally {
-      this.#watching--
+      this.#users--
       this.jobs.touch()
     }
   }
@@ -205,8 +199,8 @@ class StandIn {
   look(): void {
     const { clock } = this.#services
     const now = clock.now()
-    const isWatched = this.#watching > 0 || this.#live?.runsWatches
-    if (this.jobs.size === 0 && !isWatched && now - this.jobs.usedAt >= LOOK_MS)
+    const isUsed = this.#users > 0 || this.#live?.companions.some(({ isBusy }) => isBusy)
+    if (this.jobs.size === 0 && !isUsed && now - this.jobs.usedAt >= LOOK_MS)
       return this.end(lost('it has ended')) // [stand-in-expires]
     this.#createdAt = this.#mayExist ? (this.#createdAt ?? now) : undefined
     if (now - (this.#createdAt ?? now) < LAST_READS_MS) return

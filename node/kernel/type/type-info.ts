@@ -9,7 +9,6 @@ import type { ActorOptions } from '../../api/actor-options.ts'
 import { RESERVED_METHODS } from '../../api/class-checks.ts'
 import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
-import { RECORD } from '../../api/watch.ts'
 import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { checkLabels, placementOf } from './placement.ts'
@@ -319,40 +318,16 @@ function withoutGenerators(name: string, type: ActorClass, methods: readonly str
 }
 
 /** `system`: the runtime calls the method as a system call. `alarm`: the actor itself does. */
-export type How = 'call' | 'watch' | 'system' | 'alarm'
+export type How = 'call' | 'system' | 'alarm'
 
 /** Throws UnknownMethodError. */
 export function checkMethod(info: TypeInfo, method: string, how: How): void {
   if (how === 'system' && (SYSTEM_CALLS.has(method) || method === TERMINATE)) return
   if (how === 'alarm' && method === RESOLVE_WORKFLOW) return
-  if (how === 'watch' && method === RECORD) return
-  if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) {
-    if (how === 'watch') checkWatchable(info, method)
-    return
-  }
+  if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) return
   const known = [...info.methods].sort()
   const available = known.length === 0 ? 'it has none' : `it has ${known.join(', ')}`
   throw new UnknownMethodError(
     `${info.name} has no method ${JSON.stringify(method)} that can be called: ${available}`,
-  )
-}
-
-function checkWatchable(info: TypeInfo, method: string): void {
-  if (!info.readOnly.has(method))
-    throw new UnknownMethodError(
-      `${info.name}.${method} can't be watched, nor called by a watched method, because it may change the state. If it only reads, list it in ${info.name}.options.readOnly`,
-    )
-  const refusal = whyNoQuery(info, method)
-  if (refusal && types.isAsyncFunction(Reflect.get(info.type.prototype, method))) throw refusal
-}
-
-/** Undefined if the method may be a live query. That waits for its inputs, and so can have neither a turn nor locks. */
-export function whyNoQuery({ name, ownState, transactions }: TypeInfo, method: string): Error | undefined {
-  if (!ownState && !transactions.has(method)) return undefined
-  const reason = ownState
-    ? 'its class has getState, so all calls would have to wait for it. Move it to a class without getState'
-    : 'it is a transaction. Watch a method that is not listed in transactions'
-  return new UnknownMethodError(
-    `${name}.${method} can't be watched, because it is asynchronous, and ${reason}`,
   )
 }

@@ -348,7 +348,7 @@ export class FeedService {
     const { want } = asked
     if (want.kind !== 'read' && want.kind !== 'rows')
       return this.#readState(resident, asked, conversion, instead)
-    const { committed, image } = this.#parts.hosting().commits.asOf(resident.key, want.cut)
+    const { committed, image } = this.#parts.commits().asOf(resident.key, want.cut)
     const { incarnation = 0, sequence = 0 } = resident.last ?? {}
     const last = image ? { incarnation, sequence, absence: image.absence } : resident.last
     const moves = resident.activation?.log.now?.taskQueue.prepared?.moves

@@ -17,6 +17,7 @@ import type { Selection } from '../../kernel/messages/selection.ts'
 import { ATTEMPT_MS } from '../../kernel/transaction/limits.ts'
 import { Backoff, Debounce, Signal, sleep } from '../../ports/timing.ts'
 import { type FollowedInput, Reader, type Relay } from '../watches/reader.ts'
+import { currentReading } from '../watches/reading.ts'
 import { NO_COMMITS, NOT_BEGUN } from '../watches/subscription.ts'
 import { followingValue } from '../watches/values.ts'
 import { persist } from './attempts.ts'
@@ -70,11 +71,13 @@ export class IndexClient implements InvokeIndex {
 
   async select(selection: Selection, options: QueryOptions): Promise<unknown> {
     if (selection.states) return this.#withStates(selection, options)
-    const { watched, transaction } = currentScope() ?? {}
+    const [transaction, reading] = [currentScope()?.transaction, currentReading()]
     if (transaction) return transaction.waitFor(this.#selectIn(transaction, selection, options))
-    if (watched === undefined) return this.#resultOf(await this.#query(selection, options))
-    const result = await this.#own(watched.select(this.name.type, this.name.index, selection))
-    return decodeUser(result, this.#parts.makeRef)
+    if (reading === undefined) return this.#resultOf(await this.#query(selection, options))
+    const { bytes } = await this.#own(
+      reading.read(this.#parts.indexInput(this.name.type, this.name.index, selection)),
+    )
+    return decodeUser(bytes, this.#parts.makeRef)
   }
 
   /** Shows the transaction its own changes, and leaves the range for its commit to validate (range-reads.ts). */
@@ -143,9 +146,9 @@ export class IndexClient implements InvokeIndex {
     const { type, index, info } = this.name
     refuseInTransaction()
     const followed = { type, info, isUntyped: info === undefined }
-    const watched = currentScope()?.watched
+    const reading = currentReading()
     const read: PageSource['read'] = async () => {
-      const answer = watched ? undefined : await this.#query(selection, options)
+      const answer = reading ? undefined : await this.#query(selection, options)
       const page = (
         answer ? this.#resultOf(answer) : await this.select({ ...selection, states: undefined }, options)
       ) as IndexPage
@@ -153,8 +156,8 @@ export class IndexClient implements InvokeIndex {
       const actors = names.map((name) => actorKey(type, name))
       const attempt = () =>
         attemptStates(this.#parts, followed, actors, options, answer?.by === this.#parts.mesh.boot)
-      const states = await (watched
-        ? watchedStates(this.#parts, watched, followed, actors)
+      const states = await (reading
+        ? watchedStates(this.#parts, reading, followed, actors)
         : persist(this.#parts, { title: this.#title, options, attempt }))
       return [page, new Map(names.map((name, n) => [name, states[n]!]))]
     }

@@ -6,7 +6,11 @@ import type { Elsewhere } from '../../kernel/activation/elsewhere.ts'
 import type { ActorTurns } from '../../kernel/activation/turns.ts'
 import type { CallServices } from '../../kernel/call/call-services.ts'
 import type { Hosting, PeerParts } from '../../kernel/host/hosting.ts'
+import type { Selection } from '../../kernel/messages/selection.ts'
+import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import type { PastLogs } from '../past/history/past-logs.ts'
+import type { Source } from '../watches/inputs.ts'
+import type { RecentCommits } from '../watches/recent-commits.ts'
 import type { BootRequests } from './boot-requests.ts'
 import type { Readers } from './readers.ts'
 
@@ -14,6 +18,11 @@ export interface QueryParts extends PeerParts, Pick<CallServices, 'closed' | 'ch
   readonly store: LogStore
   readonly pastLogs: PastLogs
   readonly hosting: () => Hosting
+  /** The transactions that the current boot remembers. */
+  readonly commits: () => RecentCommits
+  /** For live queries: a selection of an index, and a stored state. `info`: the class that the reader has named, if any. */
+  readonly indexInput: (type: string, index: string, selection: Selection) => Source
+  readonly stateInput: (actor: ActorKey, info: TypeInfo | undefined) => Source
   readonly requests: BootRequests
   readonly readers: Readers
   /** A single peer answers many reads from memory. A loop of them would never let the event loop come round. */

@@ -7,19 +7,19 @@ import type { ActorClass } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type { Change, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
-import type { WatchState } from '../../api/watch.ts'
 import { Elsewhere } from '../../kernel/activation/elsewhere.ts'
 import type { Guard } from '../../kernel/activation/guards.ts'
 import { ActorTurns } from '../../kernel/activation/turns.ts'
+import type { Target } from '../../kernel/call/target.ts'
 import type { HostModule } from '../../kernel/host/host-module.ts'
 import type { HostParts } from '../../kernel/host/residents.ts'
 import type { Kernel } from '../../kernel/kernel.ts'
+import type { Selection } from '../../kernel/messages/selection.ts'
 import type { Module } from '../../kernel/module.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { pollUntil, within } from '../../ports/timing.ts'
 import type { Past } from '../past/past.ts'
-import { Inputs } from '../watches/inputs.ts'
-import type { FollowedInput, Relay } from '../watches/reader.ts'
+import type { Source } from '../watches/inputs.ts'
 import type { Follower } from '../watches/subscription.ts'
 import { CHANGES } from '../watches/watch-frames.ts'
 import type { Watches } from '../watches/watches.ts'
@@ -40,7 +40,7 @@ import { RangeCache } from './range-cache.ts'
 import { RangeReads } from './range-reads.ts'
 import { Readers } from './readers.ts'
 import { readStates } from './state-reads.ts'
-import { followState, type WatchedState } from './state-watch.ts'
+import { followState } from './state-watch.ts'
 import { Trials } from './trials.ts'
 import { UniqueValues } from './unique-values.ts'
 
@@ -72,6 +72,7 @@ export class Queries implements Module {
   readonly #feed: FeedService
   readonly #unique: UniqueValues
   readonly #ranges: RangeReads
+  readonly #subscriptions: Watches['subscriptions']
   #watches = 0
 
   constructor(
@@ -88,12 +89,17 @@ export class Queries implements Module {
         if (actors.length === 0 && unreadable.length > 0) throw new Error(unreadable.join('; '))
         return actors.map(({ key }) => key)
       },
+      commits: () => watches.hosted.commits,
+      indexInput: (...selected) => this.#indexInput(...selected),
+      stateInput: (actor, info) =>
+        this.#stateInput(kernel.target(typeOfActor(actor), nameOfActor(actor)), info),
       elsewhere: new Elsewhere(init),
       readers: new Readers(),
       turns: new ActorTurns(init.clock, init.pause),
       requests: new BootRequests(init.mesh, init.clock),
     }
     this.#parts = parts
+    this.#subscriptions = watches.subscriptions
     this.replicas = new IndexService(parts, new RangeCache(rows, init.limits.cacheBytes / 2))
     this.#feed = new FeedService(parts)
     this.migrator = new Migrator(parts)
@@ -110,19 +116,6 @@ export class Queries implements Module {
       ranges: this.#ranges,
       changes: (type, options) => this.changes(type, options),
     }
-    kernel.unhooked.inputs = () =>
-      new Inputs({
-        clock: init.clock,
-        followActor: (...followed) => watches.subscriptions.follow(...followed),
-        followIndex: ({ type, index, selection, cut }, listener, relay) =>
-          this.index(type, index).follow(selection, listener, relay, cut),
-        followState: ({ actor, info, cut }, ...watcher) => {
-          const target = kernel.target(typeOfActor(actor), nameOfActor(actor))
-          const followChanges = (hear: Follower['hear']) =>
-            watches.subscriptions.follow(target, CHANGES, hear, { onCost: undefined })
-          return this.followState({ actor, info, cut, followChanges }, ...watcher)
-        },
-      })
   }
 
   /** Throws BadInputError. Here and below, `version` is that of the reader's class, if that is in an attached process. */
@@ -157,15 +150,34 @@ export class Queries implements Module {
   readonly states = ((given: string | ActorClass, names: Iterable<string>, options?: QueryOptions) =>
     this.readStates(given, names, options)) as StatesOf
 
-  /** For an input of live queries. */
-  followState(
-    of: Omit<WatchedState, 'followed'> & Pick<Followed, 'info'>,
-    listener: (state: WatchState<unknown>) => void,
-    relay: Relay,
-  ): FollowedInput {
-    const { type, info = of.info } = this.#followed(typeOfActor(of.actor))
-    const followed = { type, info, isUntyped: of.info === undefined }
-    return followState(this.#parts, { ...of, followed }, listener, relay)
+  #indexInput(type: string, index: string, selection: Selection, cut?: number): Source {
+    return {
+      key: JSON.stringify({ type, index, selection, cut }),
+      title: `${type}.indexes.${index}`,
+      cut,
+      at: (stamp) => this.#indexInput(type, index, selection, stamp),
+      follow: (listener, relay) => this.index(type, index).follow(selection, listener, relay, cut),
+      valueOf: (value) => ({ value }),
+    }
+  }
+
+  #stateInput(target: Target, named: TypeInfo | undefined, cut?: number): Source {
+    const actor = target.key
+    const followChanges = (hear: Follower['hear']) =>
+      this.#subscriptions.follow(target, CHANGES, hear, { onCost: undefined })
+    return {
+      key: JSON.stringify([actor, named?.version, cut]),
+      title: `the state of ${actor}`,
+      cut,
+      at: (stamp) => this.#stateInput(target, named, stamp),
+      follow: (listener, relay) => {
+        const { type, info = named } = this.#followed(target.type)
+        const followed = { type, info, isUntyped: named === undefined }
+        return followState(this.#parts, { followed, actor, cut, followChanges }, listener, relay)
+      },
+      valueOf: (value) => ({ value }),
+      ifAbsent: { value: { state: undefined, unfit: undefined } },
+    }
   }
 
   #followed(given: string | ActorClass): Followed {

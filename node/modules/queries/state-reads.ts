@@ -13,8 +13,8 @@ import type { QueryOptions } from '../../api/indexes.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { about } from '../../kernel/call/call-errors.ts'
 import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
-import { currentScope, type WatchedReads } from '../../kernel/call/scope.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import { currentReading, type Reading } from '../watches/reading.ts'
 import { persist } from './attempts.ts'
 import { ChangeFeed } from './change-feed.ts'
 import { checkKnown, checkReader, type Followed, isUsable, refuseInTransaction } from './changes.ts'
@@ -52,9 +52,9 @@ export async function readStates(
   refuseInTransaction()
   const actors = namesIn(type, names).map((name) => actorKey(type, name))
   const attempt = () => attemptStates(parts, followed, actors, options)
-  const watched = currentScope()?.watched
-  const found = await (watched
-    ? watchedStates(parts, watched, followed, actors)
+  const reading = currentReading()
+  const found = await (reading
+    ? watchedStates(parts, reading, followed, actors)
     : persist(parts, { title: `${type}.states`, options, attempt }))
   return found.map(({ state, unfit }, n) => {
     if (unfit === undefined) return state
@@ -64,14 +64,14 @@ export async function readStates(
 
 /** In a live query, each state is an input (state-watch.ts). It stays the same during a run, so it needs no `record`. */
 export function watchedStates(
-  { makeRef }: QueryParts,
-  watched: WatchedReads,
+  { makeRef, stateInput }: QueryParts,
+  reading: Reading,
   { info, isUntyped }: Followed,
   actors: readonly ActorKey[],
 ): Promise<readonly ReadState[]> {
   const read = async (actor: ActorKey): Promise<ReadState> => {
-    const bytes = await watched
-      .state(actor, isUntyped ? undefined : info)
+    const { bytes } = await reading
+      .read(stateInput(actor, isUntyped ? undefined : info))
       .catch((error: unknown) => Promise.reject(about(actor, error)))
     const { state, unfit } = decodeUser(bytes, makeRef) as Partial<ReadState>
     return { state, unfit, record: '' }

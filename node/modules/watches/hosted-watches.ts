@@ -4,17 +4,21 @@
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import type { BootEntry } from '../../../mesh/registry/types.ts'
 import { OverloadedError } from '../../api/errors.ts'
-import type { Observers } from '../../kernel/activation/observers.ts'
+import type { Host } from '../../kernel/host/host.ts'
+import type { HostModule } from '../../kernel/host/host-module.ts'
+import type { HostParts } from '../../kernel/host/residents.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import type { ActorEntry } from '../../kernel/type/actor-entry.ts'
-import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
-import type { FeedLimits } from './feed.ts'
+import { cutsOf } from './cuts.ts'
 import type { LiveQueryParts } from './live-query.ts'
 import { NOBODY } from './presence.ts'
+import { RecentCommits } from './recent-commits.ts'
+import { SharedStopwatch } from './stopwatch.ts'
 import { type GotFrame, isPresence, type ToHost, type ToWatcher, type WatchFrame } from './watch-frames.ts'
 import { WatchMemory } from './watch-memory.ts'
-import { type Stream, type Watchable, WatchedActor } from './watched-actor.ts'
+import { admit, Watchable, type WatchableParts } from './watchable.ts'
+import { type Stream, WatchedActor } from './watched-actor.ts'
 
 /** The heartbeat interval. All watches share one quorum confirmation. A watcher stays `live` if it misses one beat. */
 const BEAT_MS = 2000
@@ -31,24 +35,13 @@ export interface Back {
   readonly queued: () => number
 }
 
-export interface HostedWatchesInit extends FeedLimits, LiveQueryParts {
-  readonly clock: Clock
-  readonly observers: Observers
-  /** The most distinct watches of one actor, and also the most presences. */
-  readonly watchLimit: number
-  readonly watchBytes: number
-  /** Resolves with the actor's entry, or why the watcher has to try again. Rejects if the method cannot be watched. */
-  readonly admit: (frame: WatchFrame) => Promise<ActorEntry | string>
-  readonly watchable: (entry: ActorEntry) => Watchable
-  /** Undefined if the registry here does not have the boot yet, or not any more. */
-  readonly statusOf: (watcher: BootId) => BootEntry['status'] | undefined
-}
-
-export class HostedWatches {
-  readonly #init: HostedWatchesInit
+export class HostedWatches implements HostModule {
+  readonly commits: RecentCommits
+  readonly #parts: WatchableParts
+  readonly #queryParts: LiveQueryParts
   readonly #actors = new Map<ActorKey, WatchedActor>()
   readonly #streams = new Map<string, Stream>()
-  /** Streams whose watcher was in the registry, which can forget a boot before `check` has seen it dead. */
+  /** Streams whose watcher was in the registry, which can forget a boot before `shardsChanged` has seen it dead. */
   readonly #known = new WeakSet<Stream>()
   /** By token: the newest frames of the streams whose actors are being looked for. */
   readonly #waiting = new Map<string, WatchFrame>()
@@ -56,10 +49,27 @@ export class HostedWatches {
   readonly #memory: WatchMemory
   #numbers = 0
 
-  constructor(init: HostedWatchesInit) {
-    this.#init = init
-    this.#memory = new WatchMemory(init.watchBytes)
-    this.#beats = new Debounce(init.clock, BEAT_MS, () => this.#beat())
+  constructor(parts: HostParts, host: Host, ofPeer: Pick<LiveQueryParts, 'inputs' | 'queryOf'>) {
+    const { mesh, clock, limits, residents, turns, observers, makeRef } = parts
+    const commits = new RecentCommits({
+      clock,
+      stamps: mesh.stamps,
+      mostBytes: limits.watchBytes / 2,
+      arrivedAt: (actor) => residents.arrivedAt(actor),
+    })
+    observers.ofCommits.push(commits)
+    this.commits = commits
+    this.#parts = { ...parts, host, commits }
+    this.#queryParts = {
+      ...ofPeer,
+      makeRef,
+      commits,
+      takeCut: cutsOf(mesh, clock),
+      stopwatch: new SharedStopwatch(clock),
+      turn: async () => turns.take(async () => {}),
+    }
+    this.#memory = new WatchMemory(limits.watchBytes)
+    this.#beats = new Debounce(clock, BEAT_MS, () => this.#beat())
   }
 
   /** The number of streams. */
@@ -86,13 +96,23 @@ export class HostedWatches {
   }
 
   /** Ends the streams of actors that are not served here any more, and those of lost peers. */
-  check(): void {
+  shardsChanged(): void {
     for (const stream of [...this.#streams.values()]) {
-      const status = this.#init.statusOf(stream.watcher)
+      const status = this.#statusOf(stream.watcher)
       if (status === 'live') this.#known.add(stream)
       else if (status !== undefined || this.#known.has(stream)) stream.actor.remove(stream)
     }
     for (const actor of [...this.#actors.values()]) actor.check()
+  }
+
+  /** The streams end when the kernel tells their actors of the boot's end. */
+  stop(): void {
+    this.commits.stop()
+  }
+
+  /** Undefined if the registry here does not have the boot yet, or not any more. */
+  #statusOf(watcher: BootId): BootEntry['status'] | undefined {
+    return this.#parts.mesh.registry?.boots.get(watcher)?.status
   }
 
   async #begin(frame: WatchFrame, back: Back): Promise<void> {
@@ -100,25 +120,26 @@ export class HostedWatches {
     const { token } = frame
     this.#waiting.set(token, frame)
     try {
-      const entry = await this.#init.admit(frame)
+      const entry = await admit(this.#parts, frame)
       if (this.#waiting.get(token) !== frame) return
       this.#waiting.delete(token)
       if (typeof entry === 'string') return send({ kind: 'over', token, why: entry })
       const actor = this.#watched(entry)
-      if (actor.size >= this.#init.watchLimit && !actor.has(frame)) throw tooMany(entry.key, actor.size)
-      if (isPresence(frame) && actor.attendance.size >= this.#init.watchLimit)
+      const { watchLimit } = this.#parts.limits
+      if (actor.size >= watchLimit && !actor.has(frame)) throw tooMany(entry.key, actor.size)
+      if (isPresence(frame) && actor.attendance.size >= watchLimit)
         throw crowded(entry.key, actor.attendance.size)
       const stream = actor.add(frame, { send, watcher })
       this.#actors.set(entry.key, actor)
-      this.#init.observers.add(entry.key, actor)
+      this.#parts.observers.add(entry.key, actor)
       this.#streams.set(token, stream)
-      if (this.#init.statusOf(watcher) !== undefined) this.#known.add(stream)
+      if (this.#statusOf(watcher) !== undefined) this.#known.add(stream)
       this.#beats.ask()
       actor.ask(stream, frame)
     } catch (error) {
       this.#waiting.delete(token)
       // A transaction may have stopped the actor.
-      const { committed } = this.#init.commits.asOf(frame.actor, undefined)
+      const { committed } = this.commits.asOf(frame.actor, undefined)
       send({ kind: 'over', token, why: '', error: toFrame(error), ...(frame.depth && { committed }) })
     }
   }
@@ -127,9 +148,11 @@ export class HostedWatches {
     const known = this.#actors.get(entry.key)
     if (known?.check() === true) return known
     return new WatchedActor({
-      ...this.#init,
+      ...this.#queryParts,
+      clock: this.#parts.clock,
+      maxBytes: this.#parts.limits.maxBytes,
       entry,
-      actor: this.#init.watchable(entry),
+      actor: new Watchable(this.#parts, entry),
       memory: this.#memory,
       nextNumber: () => ++this.#numbers,
       ended: (stream) => this.#ended(stream),
@@ -156,7 +179,7 @@ export class HostedWatches {
     if (this.#streams.size === 0) this.#beats.stop()
     if (actor.size > 0) return
     this.#actors.delete(actor.entry.key)
-    this.#init.observers.remove(actor.entry.key, actor)
+    this.#parts.observers.remove(actor.entry.key, actor)
   }
 
   #beat(): void {

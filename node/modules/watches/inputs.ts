@@ -6,13 +6,10 @@
 //   if it had a value, as at a deletion, and otherwise after a pause, or when somebody needs a fresh outcome.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
-import type { ActorKey } from '../../../mesh/ids.ts'
 import { ActorDiedError, NotFoundError } from '../../api/errors.ts'
 import type { WatchState } from '../../api/watch.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
-import type { Selection } from '../../kernel/messages/selection.ts'
-import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { FollowedInput, Relay } from './reader.ts'
@@ -32,25 +29,9 @@ const WATCH_BYTES = 2048
 
 type Listener = (state: WatchState<unknown>) => void
 
-export interface InputsInit {
-  readonly clock: Clock
-  readonly followActor: (target: Target, query: Query, listener: Listener, relay: Relay) => FollowedInput
-  readonly followIndex: (of: SelectedIndex, listener: Listener, relay: Relay) => FollowedInput
-  readonly followState: (of: SelectedState, listener: Listener, relay: Relay) => FollowedInput
-}
+type FollowActor = (target: Target, query: Query, listener: Listener, relay: Relay) => FollowedInput
 
-export interface SelectedState extends Pick<Query, 'cut'> {
-  readonly actor: ActorKey
-  readonly info: TypeInfo | undefined
-}
-
-export interface SelectedIndex extends Pick<Query, 'cut'> {
-  readonly type: string
-  readonly index: string
-  readonly selection: Selection
-}
-
-/** Where an input comes from. */
+/** Where an input comes from. Other modules make their own sources, and give them to `Reading.read`. */
 export interface Source extends Pick<Query, 'cut'> {
   /** The same for equal reads. */
   readonly key: string
@@ -86,11 +67,13 @@ interface Ask {
 }
 
 export class Inputs {
-  readonly #init: InputsInit
+  readonly #clock: Clock
+  readonly #followActor: FollowActor
   readonly #all = new Map<string, Input>()
 
-  constructor(init: InputsInit) {
-    this.#init = init
+  constructor(clock: Clock, followActor: FollowActor) {
+    this.#clock = clock
+    this.#followActor = followActor
   }
 
   ofActor(target: Target, query: Query): Source {
@@ -99,39 +82,15 @@ export class Inputs {
       title: `${target.key}.${query.method}`,
       cut: query.cut,
       at: (cut) => this.ofActor(target, { ...query, cut }),
-      follow: (listener, relay) => this.#init.followActor(target, query, listener, relay),
+      follow: (listener, relay) => this.#followActor(target, query, listener, relay),
       valueOf: (watched) => watched as InputValue,
-    }
-  }
-
-  ofIndex(selected: SelectedIndex): Source {
-    return {
-      key: JSON.stringify(selected),
-      title: `${selected.type}.indexes.${selected.index}`,
-      cut: selected.cut,
-      at: (cut) => this.ofIndex({ ...selected, cut }),
-      follow: (listener, relay) => this.#init.followIndex(selected, listener, relay),
-      valueOf: (value) => ({ value }),
-    }
-  }
-
-  ofState(selected: SelectedState): Source {
-    const { actor, info, cut } = selected
-    return {
-      key: JSON.stringify([actor, info?.version, cut]),
-      title: `the state of ${actor}`,
-      cut,
-      at: (cut) => this.ofState({ ...selected, cut }),
-      follow: (listener, relay) => this.#init.followState(selected, listener, relay),
-      valueOf: (value) => ({ value }),
-      ifAbsent: { value: { state: undefined, unfit: undefined } },
     }
   }
 
   /** The user has to wait for {@link Input.fresh} before it takes the first outcome. */
   join(source: Source, user: InputUser): Input {
     const input =
-      this.#all.get(source.key) ?? new Input(source, this.#init.clock, () => this.#all.delete(source.key))
+      this.#all.get(source.key) ?? new Input(source, this.#clock, () => this.#all.delete(source.key))
     this.#all.set(source.key, input)
     input.users.add(user)
     return input

@@ -1,16 +1,14 @@
 // What one run of a watched method reads of other actors and of indexes. Its calls and queries come here instead of
 // leaving the peer, and are answered from inputs (inputs.ts).
 
-import type { ActorKey } from '../../../mesh/ids.ts'
 import { CallCancelledError, ReentrantCallError, TooLargeError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { notFound } from '../../kernel/call/call-errors.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
-import type { WatchedReads } from '../../kernel/call/scope.ts'
+import type { Arguments } from '../../kernel/call/client.ts'
+import { type CallInterceptor, currentScope } from '../../kernel/call/scope.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import { fromFrame } from '../../kernel/messages/remote-error.ts'
-import type { Selection } from '../../kernel/messages/selection.ts'
-import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import type { FeedLimits } from './feed.ts'
 import type { Input, Inputs, Outcome, Source } from './inputs.ts'
 import type { SharedStopwatch } from './stopwatch.ts'
@@ -24,6 +22,7 @@ const MOST_DEPTH = 8
 /** What the runs of one host share. */
 export interface ReadingParts extends Pick<FeedLimits, 'makeRef'> {
   readonly inputs: Inputs
+  readonly queryOf: (target: Target, method: string, args: Arguments) => Query
   readonly stopwatch: SharedStopwatch
   /** Resolves when the event loop has time for a run that has waited. */
   readonly turn: () => Promise<void>
@@ -55,11 +54,18 @@ export interface ReadingInit {
   readonly detach: () => void
 }
 
-export class Reading implements WatchedReads {
+/** Undefined unless the running code is a watched method that may read others. */
+export function currentReading(): Reading | undefined {
+  const interceptor = currentScope()?.interceptor
+  return interceptor instanceof Reading ? interceptor : undefined
+}
+
+export class Reading implements CallInterceptor {
   /** Cancelled if nobody needs the result any more. */
   readonly cancellation = new Cancellation()
   /** The keys of the inputs that it has asked for, with the outcomes that it has got. */
   readonly outcomes = new Map<string, Outcome | undefined>()
+  /** The number of its reads that have no answer yet. */
   waiting = 0
   /** The method has returned a promise, or has read an input. */
   isDetached = false
@@ -101,27 +107,24 @@ export class Reading implements WatchedReads {
     this.#init.detach()
   }
 
-  async call(target: Target, query: Query, mustExist: boolean): Promise<Uint8Array> {
+  call(target: Target, method: string, args: Arguments, mustExist: boolean): Promise<Uint8Array> {
+    return this.#call(target, this.#init.parts.queryOf(target, method, args), mustExist)
+  }
+
+  async #call(target: Target, query: Query, mustExist: boolean): Promise<Uint8Array> {
     const { parts, title, depth } = this.#init
     // [depth-breaks-cycles]
     if (depth >= MOST_DEPTH)
       throw new ReentrantCallError(
         `${title} reads ${target.key}.${query.method}, but is itself read through ${depth} watched methods, which is the limit. They may read each other in a circle. Let one method walk through the actors in a loop`,
       )
-    const outcome = await this.#read(parts.inputs.ofActor(target, { ...query, depth: depth + 1 }))
+    const outcome = await this.read(parts.inputs.ofActor(target, { ...query, depth: depth + 1 }))
     if (mustExist && outcome.isAbsent) throw notFound(target.key, target.info?.creates ?? new Set())
     return outcome.bytes
   }
 
-  async select(type: string, index: string, selection: Selection): Promise<Uint8Array> {
-    return (await this.#read(this.#init.parts.inputs.ofIndex({ type, index, selection }))).bytes
-  }
-
-  async state(actor: ActorKey, info: TypeInfo | undefined): Promise<Uint8Array> {
-    return (await this.#read(this.#init.parts.inputs.ofState({ actor, info }))).bytes
-  }
-
-  async #read(source: Source): Promise<Outcome> {
+  /** Answers a read from the input for that source, and rejects with that input's error. */
+  async read(source: Source): Promise<Outcome> {
     const { parts, title, hold, atCut } = this.#init
     const { outcomes } = this
     if (this.cancellation.isCancelled) throw this.#cancelled()

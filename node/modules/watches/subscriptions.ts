@@ -10,7 +10,7 @@ import type { PresenceIdentity } from '../../api/watch.ts'
 import { notAllowed, refusalAsCaller, tokenOf } from '../../driver/rights.ts'
 import type { CallServices } from '../../kernel/call/call-services.ts'
 import { hashOf } from '../../kernel/call/keys.ts'
-import { isPlainWatch } from '../../kernel/call/plain-calls.ts'
+import { isForCallers } from '../../kernel/call/plain-calls.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import { typeOfError } from '../../kernel/messages/error-type.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
@@ -168,7 +168,9 @@ export class Subscriptions {
     if (isClosed()) return
     const { token } = frame
     const role = mesh.roleOf(from)
-    const granted = frame.kind === 'watch' && !isPlainWatch(frame) ? HOSTS : GRANTS.frame.watch[frame.kind]
+    // Only live queries give a depth, and they run at hosts.
+    const isForHosts = frame.kind === 'watch' && (frame.depth || !isForCallers(frame.actor))
+    const granted = isForHosts ? HOSTS : GRANTS.frame.watch[frame.kind]
     if (!isAmong(role, granted)) {
       if (frame.kind !== 'watch') return
       const error = toFrame(notAllowed(mesh, 'this watch', from, granted))

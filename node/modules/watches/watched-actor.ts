@@ -8,6 +8,9 @@
 //   changed after it began. So values never go back, and the newest arrives.
 // - [passes-are-throttled] A pass begins at most every 20 ms, and runs each method with equal arguments once. Otherwise
 //   watchers take the time of calls.
+// - [watch-contract] A watched method is a function of the state, the presences and its arguments, so the places that it
+//   has read say when its result can change. Nothing can observe a field of the object or the clock. A method that
+//   uses those is listed in `volatile`, gets no read set, and runs after each change.
 // - [unread-change-runs-nothing] A pass skips a method if its last run has read nothing that has changed since.
 // - [one-update-in-flight] A stream has at most one update in flight. The next one has all that happened
 //   meanwhile, as one patch.
@@ -41,33 +44,12 @@ import {
   type WatchFrame,
 } from './watch-frames.ts'
 import type { WatchMemory } from './watch-memory.ts'
+import { NOT_HERE, type Watchable } from './watchable.ts'
 
 /** A smaller cost gets no update of its own, and waits for the next beat. */
 const NOTABLE_COST_MS = 10
 /** Skipped feeds hold old states. Those with still older ones let go, and compare their next results by content. */
 const MOST_OLD_STATES = 2
-
-/** What watches need of the actor at its host. */
-export interface Watchable {
-  /** False once another peer may have the actor, or soon will. */
-  isServed(): boolean
-  /** Its deletion has begun. */
-  isEnding(): boolean
-  /**
-   * Starts the actor if necessary, and does the work when reads may run. Rejects if the actor ends here first. `init`: the
-   * arguments for the constructor of a stand-in.
-   */
-  read(work: WatchWork, init: Uint8Array | undefined): Promise<void>
-  /** If the actor has voted in a transaction: resolves when it has the outcome. */
-  decided(): Promise<void> | undefined
-  /**
-   * Resolves when replicas have said, after this call, that this boot's journal is not sealed, and when the actor's creation
-   * is durable.
-   */
-  confirm(): Promise<void>
-  /** See {@link UpdateFrame.losses}. */
-  losses(): number
-}
 
 /** One peer's watch. */
 export interface Stream {
@@ -107,8 +89,6 @@ export interface WatchedActorInit extends FeedLimits, LiveQueryParts {
   /** Called for each stream that ends. */
   readonly ended: (stream: Stream) => void
 }
-
-export const NOT_HERE = 'it is not served by that peer at the moment'
 
 /** What the stream of a presence shows. */
 const NO_VALUE = new Edition('')
@@ -235,7 +215,7 @@ export class WatchedActor implements ActorObserver {
       this.#queries.delete(feed)
       feed.letGo()
     }
-    if (this.attendance.delete(stream)) this.#changing().addPresence()
+    if (this.attendance.delete(stream)) this.#changing().addPart('present')
     this.#init.ended(stream)
   }
 
@@ -262,7 +242,7 @@ export class WatchedActor implements ActorObserver {
       } catch (error) {
         return this.#end(stream, toFrame(error))
       }
-      this.#changing().addPresence()
+      this.#changing().addPart('present')
     }
     if (run) this.#rerun(stream.feed) // [first-value-is-fresh]
     if (this.#queryOf(stream.feed)) this.#passOn(stream, ask)

@@ -3,9 +3,9 @@
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'
 import { methodRan } from '../../api/channels.ts'
-import { StateError } from '../../api/errors.ts'
+import { StateError, UnknownMethodError } from '../../api/errors.ts'
 import { RECORD } from '../../api/watch.ts'
-import type { LiveActorInit } from '../../kernel/activation/live-actor-init.ts'
+import type { Companion, CompanionParts } from '../../kernel/activation/actor-module.ts'
 import { errorType, publishRun } from '../../kernel/activation/measured.ts'
 import { type EndPoisonCheck, quarantinedError, workOf } from '../../kernel/activation/poison-checks.ts'
 import { notFound } from '../../kernel/call/call-errors.ts'
@@ -22,23 +22,53 @@ import { explain } from '../../kernel/execute/method-errors.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
 import { listsOf } from '../../kernel/task-queue/task-queue-draft.ts'
 import { isStandIn } from '../../kernel/type/actor-entry.ts'
-import { whyNoQuery } from '../../kernel/type/type-info.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import type { Feed } from './feed.ts'
+import type { WatchWork } from './live-query.ts'
+import { whyNoQuery } from './query.ts'
 import type { Reading } from './reading.ts'
-import type { AsOfCut } from './recent-commits.ts'
+import type { AsOfCut, RecentCommits } from './recent-commits.ts'
 
-export interface WatchedParts extends LiveActorInit {
-  /** False if the object may not be read any more. */
-  readonly mayRead: () => boolean
-  /** The method threw. */
-  readonly spoil: () => void
+interface WatchedParts extends CompanionParts {
+  readonly commits: RecentCommits
   readonly overtakes: boolean
 }
 
+/** The companion that runs the watched methods of one object. Use `live.companion(WatchedRuns)`. */
+export class WatchedRuns implements Companion {
+  readonly #actor: CompanionParts
+  #running = 0
+
+  static make(actor: CompanionParts): WatchedRuns {
+    return new WatchedRuns(actor)
+  }
+
+  constructor(actor: CompanionParts) {
+    this.#actor = actor
+  }
+
+  /** A watched method runs, or waits for an input. A live query does that after its work has given the turn back. */
+  get isBusy(): boolean {
+    return this.#running > 0
+  }
+
+  /** Does the work as soon as reads may run. */
+  read(commits: RecentCommits, work: WatchWork): Promise<void> {
+    const actor = this.#actor
+    return actor.read((overtakes) => {
+      const parts = { ...actor, commits, overtakes }
+      const run = (feed: Feed, reading: Reading): Promise<boolean> => {
+        this.#running++
+        return runWatched(parts, feed, reading).finally(() => this.#running--)
+      }
+      return work(run, (record) => actor.log.whenDurable(record))
+    })
+  }
+}
+
 /** Gives the feed the result on the newest state, in a turn. False if the object cannot do that any more, or at a cancellation. */
-export async function runWatched(parts: WatchedParts, feed: Feed, reading: Reading): Promise<boolean> {
+async function runWatched(parts: WatchedParts, feed: Feed, reading: Reading): Promise<boolean> {
   const { entry, services, log } = parts
   const work = () => workOf(feed)
   let endPoisonCheck: EndPoisonCheck | undefined
@@ -112,18 +142,20 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
     return true
   }
   const { cancellation } = reading
+  const ifAsync = whyNoQuery(info, method)
   const scope = {
     ...ownScope(entry.key),
     cancellation,
-    watched: whyNoQuery(info, method) === undefined ? reading : undefined,
-    gate: () => Promise.reject(whyNoQuery(info, method) ?? notLive(entry.key, method)),
+    interceptor: ifAsync === undefined ? reading : undefined,
+    gate: () => Promise.reject(ifAsync ? new UnknownMethodError(ifAsync) : notLive(entry.key, method)),
     lists: listsOf((asOf.image ?? log).taskQueue, parts.info, parts.services.taskQueue),
     span,
   }
   mark()
   reading.begin()
   const outcome = executor.run({
-    kind: 'watch',
+    kind: 'tracked',
+    ifAsync,
     method,
     args,
     base,
@@ -141,7 +173,7 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
 }
 
 /** A before-image counts only if this object is like the one that had it [missing-image-shows]. */
-function stateFor({ entry, info, services: { commits } }: WatchedParts, cut: number | undefined): AsOfCut {
+function stateFor({ entry, info, commits }: WatchedParts, cut: number | undefined): AsOfCut {
   const asOf = commits.asOf(entry.key, cut)
   if (asOf.image === undefined) return asOf
   const fits = isStandIn(entry) ? !info.hooks.has('onActivate') : asOf.image.incarnation === entry.incarnation

@@ -1,27 +1,38 @@
 // Watches: reads that stay fresh, and presence. See README.md.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { invariant } from '../../../mesh/invariant.ts'
+import type { Arguments } from '../../kernel/call/client.ts'
+import type { Target } from '../../kernel/call/target.ts'
+import type { Host } from '../../kernel/host/host.ts'
+import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
+import type { HostParts } from '../../kernel/host/residents.ts'
 import type { Kernel } from '../../kernel/kernel.ts'
 import type { Module } from '../../kernel/module.ts'
 import { CUT } from './cuts.ts'
+import { HostedWatches } from './hosted-watches.ts'
+import { Inputs } from './inputs.ts'
 import { beginPresence, checkedIdentity } from './presence.ts'
+import { queryOf } from './query.ts'
 import { Reader } from './reader.ts'
 import { Subscriptions } from './subscriptions.ts'
+import type { Query } from './watch-frames.ts'
 
 export class Watches implements Module {
   readonly subscriptions: Subscriptions
   readonly provides: NonNullable<Module['provides']>
-  readonly #kernel: Kernel
+  readonly #parts: KernelParts
+  #hosted: HostedWatches | undefined
 
-  constructor(kernel: Kernel) {
-    const { mesh, clock, client, hosting, checkOpen } = kernel.parts
-    const subscriptions = new Subscriptions(kernel.parts, () => hosting().watches)
-    mesh.answer(CUT, (asked) => hosting().commits.cut(asked))
-    this.#kernel = kernel
+  constructor({ parts }: Kernel) {
+    const { mesh, clock, checkOpen } = parts
+    const subscriptions = new Subscriptions(parts, () => this.hosted)
+    mesh.answer(CUT, (asked) => this.hosted.commits.cut(asked))
+    this.#parts = parts
     this.subscriptions = subscriptions
     this.provides = {
       watch: (target, method, args, options) => {
-        const follow = subscriptions.follow.bind(subscriptions, target, client.queryOf(target, method, args))
+        const follow = subscriptions.follow.bind(subscriptions, target, this.queryOf(target, method, args))
         return new Reader({ target, method, options, clock, follow })
       },
       presence: (target, value, options, identity) => {
@@ -29,19 +40,35 @@ export class Watches implements Module {
         const follow = subscriptions.announce.bind(subscriptions, target, checkedIdentity(identity))
         return beginPresence(value, { target, options, clock, follow })
       },
-      present: (actor: ActorKey) => hosting().watches.presentAt(actor),
+      present: (actor: ActorKey) => this.hosted.presentAt(actor),
     }
+  }
+
+  host(parts: HostParts, host: Host): HostedWatches {
+    const inputs = new Inputs(parts.clock, (...followed) => this.subscriptions.follow(...followed))
+    this.#hosted = new HostedWatches(parts, host, { inputs, queryOf: this.queryOf })
+    return this.#hosted
+  }
+
+  /** The watches that the current boot serves. */
+  get hosted(): HostedWatches {
+    invariant(this.#hosted !== undefined, 'the kernel has started')
+    return this.#hosted
   }
 
   /** Numbers of the streams of watches: those that this peer has begun, and those that it serves. */
   get streams(): Readonly<Record<'begun' | 'served', number>> {
-    return { begun: this.subscriptions.size, served: this.#kernel.parts.hosting().watches.size }
+    return { begun: this.subscriptions.size, served: this.hosted.size }
   }
 
   /** Whether a live query here is about to show a change. */
   get isBehind(): boolean {
-    return this.#kernel.parts.hosting().watches.isBehind
+    return this.hosted.isBehind
   }
+
+  /** See {@link queryOf}. */
+  readonly queryOf = (target: Target, method: string, args: Arguments): Query =>
+    queryOf(this.#parts, target, method, args)
 
   stop(): void {
     this.subscriptions.close()

@@ -65,7 +65,7 @@ export type ToWorker =
       readonly place: FlowScope['place'] | undefined
       /** Undefined if no other run is in its way. */
       readonly claim: Claim | undefined
-    } & Pick<Invocation, 'kind' | 'method' | 'args' | 'closure'>)
+    } & Pick<Invocation, 'kind' | 'method' | 'args' | 'closure' | 'ifAsync'>)
   | { readonly t: 'cancel'; readonly run: number }
   | {
       readonly t: 'changed'

@@ -34,7 +34,7 @@ const declined = new WeakSet<Cancellation>()
 
 /** Whether the run could be answered from the state alone. */
 export const mayUseReader = (info: TypeInfo, { kind, method, closure, scope }: Invocation): boolean =>
-  (kind === 'read' || kind === 'watch') &&
+  (kind === 'read' || kind === 'tracked') &&
   closure === undefined &&
   !info.volatile.has(method) &&
   !declined.has(scope.cancellation)

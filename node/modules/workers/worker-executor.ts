@@ -94,7 +94,7 @@ interface Running {
   isDetached?: boolean
 }
 
-const isRead = ({ work: { kind } }: Running): boolean => kind === 'read' || kind === 'watch'
+const isRead = ({ work: { kind } }: Running): boolean => kind === 'read' || kind === 'tracked'
 const hasBegun = ({ claim }: Running): boolean => claim === undefined || isClaimed(claim)
 /** Such a run has the thread to itself. */
 const isSynchronous = (running: Running): boolean => isRead(running) && !running.isDetached
@@ -244,6 +244,7 @@ class WorkerExecutor implements Executor {
         method,
         args,
         closure,
+        ifAsync: running.work.ifAsync,
         place: scope.flow?.place,
         claim: running.claim,
       },

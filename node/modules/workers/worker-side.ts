@@ -155,6 +155,7 @@ export class WorkerSide {
     args,
     hasTaskQueue,
     closure,
+    ifAsync,
     place,
     seed,
     chain,
@@ -170,7 +171,8 @@ export class WorkerSide {
       method,
       args,
       closure,
-      detach: kind === 'watch' || kind === 'read' ? () => this.#post({ t: 'detach', run }, []) : undefined,
+      ifAsync,
+      detach: kind === 'tracked' || kind === 'read' ? () => this.#post({ t: 'detach', run }, []) : undefined,
       base: this.#version(),
       // The peer's thread makes the calls of this run, and knows their low-water marks and time limits.
       scope: {
@@ -193,7 +195,7 @@ export class WorkerSide {
     }
     const execute = () => (this.#isReader ? this.#read(work) : this.#executor.run(work))
     new Promise<Outcome | undefined>((resolve) => resolve(outside(execute))).then(
-      (outcome) => this.#done(run, outcome && kind === 'watch' ? this.#encoded(method, outcome) : outcome),
+      (outcome) => this.#done(run, outcome && kind === 'tracked' ? this.#encoded(method, outcome) : outcome),
       (error: unknown) => this.#done(run, { error: toFrame(error) }),
     )
   }

@@ -679,7 +679,7 @@ export class WorkflowRun {
     const { log, taskQueue, services } = this.#parts
     const look = await invoke(
       this.#parts,
-      { kind: 'watch', method: this.#head.method, closure: wait.closure, args: NO_ARGUMENTS },
+      { kind: 'tracked', method: this.#head.method, closure: wait.closure, args: NO_ARGUMENTS },
       { taskQueue: taskQueue.draft(undefined), flow: { place: 'turn', ask: () => NOTED } },
     )
     const changed = new Footprint()

@@ -31,8 +31,7 @@ import {
   SUMMARY,
   TRACES,
 } from '../../../node/kernel/storage/inventory/journal-requests.ts'
-import { digestOfValue, nextValue } from '../../../node/modules/watches/values.ts'
-import { readWatchFrame } from '../../../node/modules/watches/watch-frames.ts'
+import { digestOfValue, nextValue, readWatchFrame } from '../../../node/modules/watches/index.ts'
 import {
   acrossNetworks,
   dialable,

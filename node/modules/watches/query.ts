@@ -1,0 +1,49 @@
+// What can be watched: a method in `readOnly`, with small arguments. The watcher checks that, and the host does so again.
+
+import { types } from 'node:util'
+import { kept } from '../../../checkpoint/records/kept.ts'
+import { UnknownMethodError } from '../../api/errors.ts'
+import { RECORD } from '../../api/watch.ts'
+import { about } from '../../kernel/call/call-errors.ts'
+import { type Arguments, encodedWithin } from '../../kernel/call/client.ts'
+import type { Target } from '../../kernel/call/target.ts'
+import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
+import { checkMethod, type TypeInfo } from '../../kernel/type/type-info.ts'
+import type { Query } from './watch-frames.ts'
+
+/** The arguments of a watch stay in memory at both ends, and are its key. */
+const MAX_QUERY_BYTES = 64 * 1024
+
+/** Encodes the method and arguments of a watch. Throws if they are invalid. */
+export function queryOf(parts: KernelParts, target: Target, method: string, args: Arguments): Query {
+  try {
+    parts.checkOpen()
+    const info = parts.client.classToCheck(target, method)
+    if (info !== undefined) checkWatchable(info, method)
+    return { method, args: kept(encodedWithin(target, method, args, MAX_QUERY_BYTES)) }
+  } catch (error) {
+    throw about(target.key, error)
+  }
+}
+
+/** Throws UnknownMethodError. */
+export function checkWatchable(info: TypeInfo, method: string): void {
+  if (method === RECORD) return
+  checkMethod(info, method, 'call')
+  if (!info.readOnly.has(method))
+    throw new UnknownMethodError(
+      `${info.name}.${method} can't be watched, nor called by a watched method, because it may change the state. If it only reads, list it in ${info.name}.options.readOnly`,
+    )
+  const why = whyNoQuery(info, method)
+  if (why && types.isAsyncFunction(Reflect.get(info.type.prototype, method)))
+    throw new UnknownMethodError(why)
+}
+
+/** Undefined if the method may be a live query, which waits for its inputs, and so can have neither a turn nor locks. */
+export function whyNoQuery({ name, ownState, transactions }: TypeInfo, method: string): string | undefined {
+  if (!ownState && !transactions.has(method)) return undefined
+  const reason = ownState
+    ? 'its class has getState, so all calls would have to wait for it. Move it to a class without getState'
+    : 'it is a transaction. Watch a method that is not listed in transactions'
+  return `${name}.${method} can't be watched, because it is asynchronous, and ${reason}`
+}
