@@ -37,10 +37,10 @@ for (let at = 0; at < ACTORS; at += AT_A_TIME) {
   await mesh.await(Promise.all(calls))
 }
 await mesh.clock.run(1000)
-const { live } = runtime
+const live = runtime.host.count
 const active = await heap()
 await mesh.clock.run(2 * IDLE_MS)
-const { passive } = runtime
+const { passive } = runtime.host
 const resting = await heap()
 runtime.close()
 await mesh.clock.run(1000)

@@ -90,7 +90,7 @@ async function measure(kind: string, perActor: number): Promise<string> {
     await mesh.clock.run(SETTLING_MS)
   })
   const waitMs = await cpuMsOf(() => mesh.clock.run(MEASURED_MS))
-  const [bytes, awake] = [(await heap()) - empty, runtime.live]
+  const [bytes, awake] = [(await heap()) - empty, runtime.host.count]
   await mesh.await(waiter(COUNT - 1).poke())
   const callMs = await cpuMsOf(async () => {
     for (let n = 0; n < 100; n++) await mesh.await(waiter(COUNT - 1).poke())

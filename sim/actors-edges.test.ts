@@ -130,10 +130,10 @@ test('[tombstone-before-next-life] a copy of a tombstone is acknowledged after a
       .driver.message(app, at.boot(app), { kind: 'roll', journal: at.journals('b').at(-1)!.key })
   await mesh.await(runtime.delete('Ledger', 'b'))
   await mesh.clock.run(500)
-  const { live } = at.runtimes.get(owner)!
+  const live = at.runtimes.get(owner)!.host.count
   mesh.network.fate = (_from, to, { kind }) => (kind === 'ack' && to === owner ? 200 : 0)
   roll()
-  await mesh.until('it is being copied', () => at.runtimes.get(owner)!.live > live)
+  await mesh.until('it is being copied', () => at.runtimes.get(owner)!.host.count > live)
   const added = at.send(app, 'b', 'add', ['next'])
   await mesh.clock.run(100)
   roll()

@@ -173,14 +173,14 @@ describe.each<[string, ActorOptions]>([
     for (const ms of [0, 3, 100]) {
       await remove('a')
       const owner = at.runtimes.get(at.owner('a'))!
-      await mesh.until('it has left memory', () => owner.live === 0)
+      await mesh.until('it has left memory', () => owner.host.count === 0)
       const { ordinal } = at.journals('a').at(-1)!
       mesh.network.fate = (_from, _to, message) =>
         message.kind === 'ack' && at.registry().journals.get(message.log)?.ordinal === ordinal + 1
           ? 'lost'
           : 0
       roll('a')
-      await mesh.until('it is being copied', () => owner.live > 0)
+      await mesh.until('it is being copied', () => owner.host.count > 0)
       const added = at.send(app, 'a', 'add', [`after ${ms}`])
       await mesh.clock.run(ms)
       roll('a')

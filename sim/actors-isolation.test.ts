@@ -94,7 +94,7 @@ test('[send-open-until-removed]: a new object starts only when the answered call
   await at.place('a', one, 'first')
   await at.call(one, 'a', 'post', 'p', 'WideLedger', 'o')
   await at.mesh.clock.run(120) // the call was answered, and its answer waits for the next record
-  const unsaved = (): number => at.runtimes.get(one)!.savedOf(at.key('a'))!.unsaved
+  const unsaved = (): number => at.runtimes.get(one)!.host.savedOf(at.key('a'))!.unsaved
   expect(unsaved()).toBe(0)
   at.split([one], at.replicas('a'))
   lose(at, 'a')
@@ -112,7 +112,7 @@ test('[rewrite-after-roll]: a thread is lost, and a journal closes without its l
   for (const replica of at.replicas('a')) if (replica !== one) at.mesh.kill(replica)
   watch(at.send(one, 'a', 'add', ['second']))
   await at.mesh.clock.run(50)
-  expect(at.runtimes.get(one)!.savedOf(at.key('a'))!.unsaved).toBe(1)
+  expect(at.runtimes.get(one)!.host.savedOf(at.key('a'))!.unsaved).toBe(1)
   lose(at, 'a')
   expect(await at.tokens(one, 'a')).toEqual(['first', 'second'])
 })

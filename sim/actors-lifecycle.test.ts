@@ -12,7 +12,7 @@ const IDLE_MS = 2000
 const asleep = (at: ActorMesh, name: string): Promise<unknown> =>
   at.mesh.until(`${name} is passive`, () => {
     const runtime = at.runtimes.get(at.owner(name))!
-    return runtime.passive > 0 && runtime.live === 0
+    return runtime.host.passive > 0 && runtime.host.count === 0
   })
 
 test('the host of passivated actors dies: every actor returns with its whole state', async () => {
@@ -51,10 +51,10 @@ test('journals of passivated actors are rolled and retired without loading the a
   const runtime = at.runtimes.get(one)!
   for (let n = 1; n <= 60; n++) {
     await at.call(zero, 'busy', 'add', `b${n}`)
-    expect(runtime.live).toBeLessThanOrEqual(3)
+    expect(runtime.host.count).toBeLessThanOrEqual(3)
   }
   await at.mesh.clock.run(8000)
-  expect(runtime.passive).toBe(3)
+  expect(runtime.host.passive).toBe(3)
   expect(at.journals('idle').length).toBeLessThanOrEqual(2)
   const boot = at.boot(one)
   at.mesh.kill(one)
@@ -141,7 +141,7 @@ test('[sleep-only-saved] an actor with an unacknowledged record is not passivate
   at.split([one], at.others(one))
   const lost = watch(at.send(one, 'a', 'add', ['lost']))
   await at.mesh.clock.run(IDLE_MS * 3)
-  expect(at.runtimes.get(one)!.passive).toBe(0)
+  expect(at.runtimes.get(one)!.host.passive).toBe(0)
   expect(lost.settled).toBe(false)
   expect(await at.tokens(two, 'a')).toEqual(['a1'])
   at.mesh.network.heal()
@@ -234,7 +234,7 @@ test('[send-after-commit]: sends of onActivate leave once, when their record is 
   const unsaved: number[] = []
   at.onFrame = ({ from, frame }) => {
     const isSent = from === one && frame.kind === 'call' && frame.actor === at.key('other')
-    if (isSent) unsaved.push(at.runtimes.get(one)!.savedOf(at.key('a'))!.unsaved)
+    if (isSent) unsaved.push(at.runtimes.get(one)!.host.savedOf(at.key('a'))!.unsaved)
     return true
   }
   await at.call(zero, 'a', 'all')
@@ -664,7 +664,7 @@ test('a passivated actor is loaded for its alarm, and no actor is passivated bef
   await at.place('b', two, 'b1')
   await at.call(zero, 'a', 'arm', 'l1', 20_000)
   await asleep(at, 'a')
-  expect(at.runtimes.get(one)!.taskQueue.alarms).toBe(1)
+  expect(at.runtimes.get(one)!.host.taskQueue.alarms).toBe(1)
   await at.mesh.clock.run(20_000)
   await asleep(at, 'a')
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'l1', 'l1.rung'])
@@ -673,7 +673,7 @@ test('a passivated actor is loaded for its alarm, and no actor is passivated bef
   at.onFrame = ({ frame }) => !(blocked && frame.kind === 'call' && frame.id.caller.startsWith('actor:'))
   await at.call(zero, 'a', 'post', 's1', 'Ledger', 'b')
   await at.mesh.clock.run(IDLE_MS * 3)
-  expect(at.runtimes.get(one)!.live).toBe(1)
+  expect(at.runtimes.get(one)!.host.count).toBe(1)
   blocked = false
   await asleep(at, 'a')
   expect(await at.tokens(zero, 'b')).toEqual(['b1', 's1.sent'])
@@ -701,7 +701,7 @@ test('the journal of a passivated actor is rolled, and its alarm still runs', as
   await at.place('a', one, 'a1')
   await at.call(zero, 'a', 'arm', 'l', 40_000)
   await at.place('busy', one, 'b0')
-  await at.mesh.until('a is passive', () => at.runtimes.get(one)!.passive > 0)
+  await at.mesh.until('a is passive', () => at.runtimes.get(one)!.host.passive > 0)
   for (let n = 1; n <= 40; n++) await at.call(zero, 'busy', 'add', `b${n}`)
   await at.mesh.clock.run(45_000)
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'l', 'l.rung'])
@@ -743,7 +743,7 @@ test('a forced deletion frees the name, although the peer that has asked for it 
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'old')
   watch(at.runtimes.get(two)!.delete('Ledger', 'a', { force: true }))
-  await at.mesh.until('it is ending', () => at.runtimes.get(one)!.savedOf(at.key('a'))?.unsaved !== 0)
+  await at.mesh.until('it is ending', () => at.runtimes.get(one)!.host.savedOf(at.key('a'))?.unsaved !== 0)
   at.mesh.kill(two)
   await at.call(zero, 'a', 'add', 'new')
   expect(await at.tokens(zero, 'a')).toEqual(['new'])

@@ -349,7 +349,7 @@ async function roll(at: ActorMesh, name: string): Promise<void> {
 }
 
 const isUnsaved = (at: ActorMesh, name: string): boolean =>
-  at.runtimes.get(at.owner(name))!.savedOf(at.key(name))!.unsaved > 0
+  at.runtimes.get(at.owner(name))!.host.savedOf(at.key(name))!.unsaved > 0
 
 describe('[rewrite-after-roll]: a record lies in a journal that no replica answers, and that journal is rolled', () => {
   /** A few round trips. The old journal is closed only after 2 s. */

@@ -68,7 +68,7 @@ async function spoiled(token: string, type: ActorClass = Touchy, idleMs = 0) {
 }
 
 const asleep = (at: ActorMesh): Promise<unknown> =>
-  at.mesh.until('it is passive', () => at.runtimes.get(at.owner('a'))!.passive === 1)
+  at.mesh.until('it is passive', () => at.runtimes.get(at.owner('a'))!.host.passive === 1)
 
 test('an actor whose start throws can be looked at and restored, and then answers the calls that wait', async () => {
   const { at, from, runtime, ref, restore, kill } = await spoiled('throw')

@@ -42,7 +42,7 @@ async function stage(onRun: (token: string, peer: PeerId) => Promise<void> | voi
   const post = (tokens: readonly string[], bytes = 0) => at.call(caller, 'a', 'postAll', tokens, bytes)
   /** The tokens of the target when all is delivered. Peers that have ended are started again meanwhile. */
   const arrived = async (): Promise<readonly string[]> => {
-    const isSent = (): boolean => at.live.every(({ id }) => at.runtimes.get(id)!.taskQueue.sends === 0)
+    const isSent = (): boolean => at.live.every(({ id }) => at.runtimes.get(id)!.host.taskQueue.sends === 0)
     for (let seconds = 0; seconds < 120; seconds++) {
       await at.mesh.clock.run(1000)
       for (const id of at.ids) if (!at.mesh.peers.has(id)) await at.mesh.start(id)

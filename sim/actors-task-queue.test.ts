@@ -21,7 +21,7 @@ async function pair(peers = 5) {
 const post = (at: ActorMesh, from: PeerId, token: string) => at.call(from, 'a', 'post', token, 'Ledger', 'b')
 const quiet = (at: ActorMesh) =>
   at.mesh.until('nothing is left to send', () =>
-    at.live.every(({ id }) => (at.runtimes.get(id)?.taskQueue.sends ?? 0) === 0),
+    at.live.every(({ id }) => (at.runtimes.get(id)?.host.taskQueue.sends ?? 0) === 0),
   )
 /** Ends the peer when it sends such a frame, which is lost with it. */
 function endAt(at: ActorMesh, peer: PeerId, isIt: (sent: SentFrame) => boolean): { readonly dead: boolean } {

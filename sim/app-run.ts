@@ -56,7 +56,10 @@ export abstract class AppRun {
     const archive = this.archive && { objects: this.archive, retentionMs: 24 * 3600_000 }
     this.mesh = new SimMesh({
       ...options,
-      describe: (id) => ({ types: this.runtimes.get(id)!.types, ...(hasArchive && { canArchive: true }) }),
+      describe: (id) => ({
+        types: this.runtimes.get(id)!.parts.types.names,
+        ...(hasArchive && { canArchive: true }),
+      }),
       capabilities: (id) => this.runtimes.get(id)!.capabilities,
       onStart: (peer) => {
         const { id, driver: mesh, store, clock } = peer

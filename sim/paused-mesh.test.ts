@@ -235,7 +235,7 @@ test.each([
       await run.call('Mailer', 'only', 'begin', 'now')
       await run.call('Mailer', 'until', 'approve')
       await run.call('Mailer', SLEEPERS[0]!, 'approve')
-      expect(await run.ask(async ({ taskQueue }) => taskQueue.late)).toBe(0)
+      expect(await run.ask(async ({ host }) => host.taskQueue.late)).toBe(0)
       if (what === 'stops') await run.strike()
     }).play()
     const begun = ['step of new', 'alarm of new', 'step of only', 'step of until']

@@ -236,7 +236,7 @@ class Program {
       (await this.#at.call(from, name, 'held')) as unknown as Held
     for (const name of NAMES) await held(name) // a task queue continues once its actor is read
     await mesh.until('everything is sent', () =>
-      this.#at.live.every(({ id }) => runtimes.get(id)!.taskQueue.sends === 0),
+      this.#at.live.every(({ id }) => runtimes.get(id)!.host.taskQueue.sends === 0),
     )
     for (const [name, model] of this.#models) {
       const { values, inbox } = await held(name)

@@ -358,7 +358,7 @@ test('the metrics count an alarm that waits in a cold segment', async () => {
   await fill(at)
   await loseOwner(at)
   await at.mesh.clock.run(3000)
-  expect(at.runtimes.get(at.owner('late'))!.taskQueue.alarms).toBe(1)
+  expect(at.runtimes.get(at.owner('late'))!.host.taskQueue.alarms).toBe(1)
 })
 
 test('a new owner starts the sleepers whose workflows wait, once and one by one, and no others', async () => {

@@ -38,7 +38,7 @@ export function typeAt(
 ): readonly [type: string | ActorClass, version?: number] {
   if (typeof type !== 'object') return [type]
   const [name, version] = type
-  const own = readsStates ? runtime.infoOf(name) : undefined
+  const own = readsStates ? runtime.parts.types.find(name) : undefined
   return own ? [own.type, version] : [name]
 }
 

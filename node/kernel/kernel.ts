@@ -25,8 +25,6 @@ import { defaultLimits } from '../limits/runtime-limits.ts'
 import type { Clock } from '../ports/ports.ts'
 import { type RuntimeEvents, type RuntimeLogger, silent } from '../ports/runtime-events.ts'
 import { pollUntil, sleep } from '../ports/timing.ts'
-import type { Saved } from './activation/activation-log.ts'
-import type { Activity } from './activation/activity.ts'
 import { Culprits } from './activation/culprits.ts'
 import type { Guard } from './activation/guards.ts'
 import { DeadLetters, deadLetterStoreOn } from './admin/dead-letters.ts'
@@ -274,37 +272,9 @@ export class Kernel {
     this.#follow()
   }
 
-  /** Names of the types that can run here, for the peer's description. */
-  get types(): readonly string[] {
-    return this.#types.names
-  }
-  /** The capabilities of those types, for the registry. */
+  /** The capabilities of the types that can run here, for the registry. */
   get capabilities(): Capabilities {
     return this.#modules.reduce((sum, module) => module.describe?.(sum) ?? sum, this.#types.capabilities)
-  }
-  /** Number of actors with an object here. */
-  get live(): number {
-    return this.#hosting.host.count
-  }
-  /** Number of passivated actors here. */
-  get passive(): number {
-    return this.#hosting.host.passive
-  }
-  /** About the memory of the awake actors, and its limit, in bytes. */
-  get actorMemory(): { readonly used: number; readonly limit: number } {
-    return this.#hosting.host.actorMemory
-  }
-  /** Number of unanswered calls from here. */
-  get pending(): number {
-    return this.#client.pending
-  }
-  /** Number of sends that are being delivered from here. */
-  get delivering(): number {
-    return this.#client.delivering
-  }
-  /** Number of waiting sends and alarms of the actors here. */
-  get taskQueue(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
-    return this.#hosting.host.taskQueue
   }
   /** Whether the app has open calls or sends that would end with this peer. */
   get hasOwnCalls(): boolean {
@@ -344,10 +314,6 @@ export class Kernel {
   }
 
   readonly index = ((type: string, name: string) => this.provided.index(type, name)) as IndexOf
-
-  infoOf(type: string): Target['info'] {
-    return this.#types.find(type)
-  }
 
   /** The name under which actors of the class are stored. */
   nameOf(type: string | ActorClass): string {
@@ -416,21 +382,6 @@ export class Kernel {
   /** Number of shards that the registry gives to this boot, for placement. */
   load(): number {
     return this.#mesh.registry?.shards.at(this.#mesh.boot).load ?? 0
-  }
-
-  /** The actors here that have calls, and what these are doing. */
-  activity(): Iterable<readonly [ActorKey, Activity]> {
-    return this.#hosting.host.activity()
-  }
-
-  /** Why an actor of this host does not answer; empty if nothing is wrong. */
-  problemOf(actor: ActorKey): string {
-    return this.#hosting.host.problemOf(actor)
-  }
-
-  /** For an actor that is in memory here. */
-  savedOf(actor: ActorKey): Saved | undefined {
-    return this.#hosting.host.savedOf(actor)
   }
 
   /**

@@ -291,7 +291,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
       peerFile.save(meshOf(state, self)).catch((err) => logger.warn({ err }, 'cannot write peer.info'))
       if (isCompared) return
       isCompared = true
-      const text = typesWithoutClass(state, self, runtime.types)
+      const text = typesWithoutClass(state, self, runtime.parts.types.names)
       if (text !== undefined) warn('TYPE_WITHOUT_CLASS', text)
     })
     const description = {
@@ -299,7 +299,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
       store: store.hardState.storeId,
       addresses: network.addresses(),
       labels: options.labels ?? {},
-      types: runtime.types,
+      types: runtime.parts.types.names,
       ...(release !== undefined && { release }),
       resources: { ...(duties.offer.canHost && { [CPU]: availableParallelism() }), ...options.resources },
       ...duties.offer,

@@ -240,7 +240,7 @@ class SequenceRun {
     const { mesh } = this
     const peers = [...mesh.peers.values()]
     await mesh.until('every call has ended', () =>
-      peers.every((peer) => this.#runtimes.get(peer)!.pending === 0),
+      peers.every((peer) => this.#runtimes.get(peer)!.client.pending === 0),
     )
     const reads = [...this.#ledgers].map(async (name, index) => {
       const peer = peers[index % peers.length]!

@@ -105,7 +105,7 @@ export class Workload {
 
   /** Numbers of waiting sends and alarms of running actors. Only restored actors are counted. */
   taskQueue(mesh: SimMesh): { readonly sends: number; readonly alarms: number } {
-    const all = [...mesh.peers.keys()].map((id) => this.runtimes.get(id)?.taskQueue)
+    const all = [...mesh.peers.keys()].map((id) => this.runtimes.get(id)?.host.taskQueue)
     return {
       sends: all.reduce((sum, taskQueue) => sum + (taskQueue?.sends ?? 0), 0),
       alarms: all.reduce((sum, taskQueue) => sum + (taskQueue?.alarms ?? 0), 0),
@@ -120,7 +120,7 @@ export class Workload {
   /** Number of unanswered calls from running peers. */
   pending(mesh: SimMesh): number {
     let pending = [...this.#renewing].filter((alive) => alive()).length
-    for (const id of mesh.peers.keys()) pending += this.runtimes.get(id)?.pending ?? 0
+    for (const id of mesh.peers.keys()) pending += this.runtimes.get(id)?.client.pending ?? 0
     return pending
   }
 

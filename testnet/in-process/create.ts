@@ -110,7 +110,7 @@ class InProcessMesh implements TestMesh {
         const { labels = {}, resources, host = true, keep: canKeep = true } = options
         const canHost = host && !this.#spare.has(id)
         const offered = { ...(host && { cpu: CORES }), ...resources }
-        return { name, types: node!.runtime.types, labels, resources: offered, canHost, canKeep }
+        return { name, types: node!.runtime.parts.types.names, labels, resources: offered, canHost, canKeep }
       },
       onEvent: (id, event) => this.#machineOf(id).node?.events.mesh(event),
     })

@@ -197,14 +197,14 @@ export class PeerNode extends BaseNode implements MeshNode {
 
   /** Whether an actor here has a call, a send or a step that has not ended, or a list, a feed or a consumer is behind. */
   get hasUnfinishedWork(): boolean {
-    const calls = [...this.runtime.activity()].some(
+    const calls = [...this.runtime.host.activity()].some(
       ([key, { waiting, running }]) => !isReserved(typeOfActor(key)) && waiting + running.length > 0,
     )
-    const { delivering, workflows, queries, jobs, consumers } = this.runtime
+    const { client, workflows, queries, jobs, consumers } = this.runtime
     return (
       calls ||
       jobs.isAsking ||
-      delivering > 0 ||
+      client.delivering > 0 ||
       workflows.isBusy ||
       queries.isUpgrading ||
       queries.isBehind ||

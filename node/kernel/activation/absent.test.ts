@@ -95,7 +95,7 @@ describe.each(['a', 'bare'])('from the peer %s', (from) => {
     await expect(mesh.await(shelf().connection!())).rejects.toThrow('so onActivate has not run')
     await expect(mesh.await(shelf('poison').list!())).rejects.toThrow('no such book')
     await mesh.clock.run(300)
-    expect([await blocks(), Shelf.hooks, on('a').live, on('b').live]).toEqual([[], [], 0, 0])
+    expect([await blocks(), Shelf.hooks, on('a').host.count, on('b').host.count]).toEqual([[], [], 0, 0])
 
     expect(await mesh.await(shelf('mine').add!('next'))).toBe(2)
     expect(await mesh.await(shelf('other').list!())).toEqual(['mine', 'next'])
@@ -147,8 +147,8 @@ test('a read goes on after the loss of one stand-in, but does not visit every pe
   const ends = Promise.allSettled([read])
   for (let losses = 0; losses < 2; losses++) {
     await mesh.clock.run(8000)
-    expect(on('bare').pending).toBe(1)
-    mesh.crash([...mesh.nodes].find(([, { runtime }]) => runtime.live > 0)![0])
+    expect(on('bare').client.pending).toBe(1)
+    mesh.crash([...mesh.nodes].find(([, { runtime }]) => runtime.host.count > 0)![0])
   }
   const lost = { reason: { message: expect.stringContaining('was lost twice') } }
   expect(await mesh.await(ends)).toMatchObject([lost])
@@ -157,7 +157,7 @@ test('a read goes on after the loss of one stand-in, but does not visit every pe
 test('sends of reads create nothing, and hold up no later send', async () => {
   const { mesh, listed, on } = await stage()
   await mesh.await(on('a').ref(Shelf, 'sender').tell('new'))
-  await mesh.untilTrue(() => on('a').taskQueue.sends + on('b').taskQueue.sends === 0)
+  await mesh.untilTrue(() => on('a').host.taskQueue.sends + on('b').host.taskQueue.sends === 0)
   expect(await mesh.await(on('a').ref(Shelf, 'new').list())).toEqual(['sent'])
   expect(await listed()).toEqual(['Shelf/new', 'Shelf/sender'])
 })

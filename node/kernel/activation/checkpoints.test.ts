@@ -82,7 +82,7 @@ async function stage(type: typeof Notes | typeof ManualNotes, seed = 1) {
   await mesh.await(ref.add('first'))
   await mesh.await(mesh.node('a').runtime.ref(Counter, 'told').increment(0))
   const host = () => mesh.hostOf(key)
-  const saved = () => mesh.node(host()).runtime.savedOf(key)!
+  const saved = () => mesh.node(host()).runtime.host.savedOf(key)!
   if (type === Notes) await mesh.untilTrue(() => saved().unsaved === 0)
   /** From now on, replicas confirm the host, but do not acknowledge its blocks. */
   const hold = (): void => mesh.lose(['append'])
@@ -304,7 +304,7 @@ describe("checkpoint: 'manual'", () => {
   test('everything is written before an actor is passivated, moved or killed', async () => {
     const { mesh, ref, host, key, saved } = await stage(ManualNotes)
     await mesh.await(ref.add('before a rest'))
-    await mesh.untilTrue(() => mesh.node(host()).runtime.passive === 1)
+    await mesh.untilTrue(() => mesh.node(host()).runtime.host.passive === 1)
     expect(saved().unsaved).toBe(0)
     await mesh.await(ref.add('before a move'))
     const to = [...mesh.nodes.keys()].find((name) => name !== host())!

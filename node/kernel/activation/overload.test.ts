@@ -98,7 +98,7 @@ describe('turns', () => {
     await kinds(times(400, (n) => call('a', `${n}`, 'grind', 0)))
     hookMs = 2
     const longest = watchStalls()
-    await mesh.untilTrue(() => mesh.node('a').runtime.passive >= 400, 120_000)
+    await mesh.untilTrue(() => mesh.node('a').runtime.host.passive >= 400, 120_000)
     // A start runs no code of the actor before its first await. On a real clock, that part takes some time, too.
     mesh.node('a').clock.now = () => {
       mesh.clock.skip(0.001)
@@ -260,7 +260,7 @@ describe('the window of a caller', () => {
     await start()
     await kinds([call('b', 'hot', 'grind', 0), call('b', 'other', 'grind', 0)])
     const flood = times(40, () => call('b', 'hot', 'hang', BALLAST))
-    expect(mesh.node('b').runtime.pending).toBe(40)
+    expect(mesh.node('b').runtime.client.pending).toBe(40)
     const since = mesh.clock.now
     expect(await kinds([call('b', 'other', 'grind', 0)])).toEqual(['answered'])
     expect(mesh.clock.now - since).toBeLessThan(1500)

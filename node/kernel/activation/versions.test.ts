@@ -90,7 +90,7 @@ describe('versions of a state', () => {
     expect(await call(mesh, 'b', 'add', 'Byron')).toBe(4)
     expect(migrations).toEqual([0])
     // The actor is passivated and loaded in its new version.
-    await mesh.untilTrue(() => mesh.node('d').runtime.passive === 1)
+    await mesh.untilTrue(() => mesh.node('d').runtime.host.passive === 1)
     expect(await call(mesh, 'a', 'add', 'Countess')).toBe(5)
     await moved(mesh, 'e')
     expect(await call(mesh, 'a', 'look')).toEqual({ names: ['Ada', 'Lovelace', 'King', 'Byron', 'Countess'] })

@@ -134,7 +134,7 @@ describe('cancelled calls', () => {
     expect((await failure(call)).executed).toBe('no')
     await mesh.clock.run(1000)
     expect(await mesh.await(runtime.ref(Worker, 'x').read())).toEqual([])
-    expect(runtime.pending).toBe(0)
+    expect(runtime.client.pending).toBe(0)
   })
 
   test('[cancel-when-nobody-waits]: a call that waits in the mailbox is dropped there and never runs, and rejects at once', async () => {

@@ -154,10 +154,12 @@ test('[failure-discards-object] if no new object can be made, it is retried: the
   const waiting = worker.perform('one', 1)
   await mesh.clock.run(500)
   const { runtime } = mesh.node(mesh.hostOf('Worker/x'))
-  expect(runtime.problemOf('Worker/x' as ActorKey)).toContain('Worker.loadState failed: RangeError: broken')
+  expect(runtime.host.problemOf('Worker/x' as ActorKey)).toContain(
+    'Worker.loadState failed: RangeError: broken',
+  )
   broken = false
   expect(await mesh.await(waiting)).toBe(6)
-  expect(runtime.problemOf('Worker/x' as ActorKey)).toBe('')
+  expect(runtime.host.problemOf('Worker/x' as ActorKey)).toBe('')
 })
 
 test('[own-state-is-exclusive] a read waits for a running write, and a read that changes fields fails and leaves nothing behind', async () => {
@@ -192,7 +194,7 @@ test('it is passivated and moves like any other actor', async () => {
   await mesh.await(worker.perform('one', 5))
   await expect(mesh.await(worker.failHalfway())).rejects.toBeInstanceOf(ActorError)
   const host = () => mesh.node(mesh.hostOf('Worker/x')).runtime
-  await mesh.untilTrue(() => host().passive === 1)
+  await mesh.untilTrue(() => host().host.passive === 1)
   expect(await mesh.await(worker.perform('one', 1))).toBe(6)
   const { key: actor, epoch } = mesh.registry.shards.of('Worker/x' as ActorKey)!
   const to = [...mesh.nodes.keys()].find((name) => name !== mesh.hostOf('Worker/x'))!

@@ -47,7 +47,7 @@ async function peers(names: string, seed = 1): Promise<RuntimeMesh> {
 }
 const host = (mesh: RuntimeMesh, name: string) => mesh.node(mesh.hostOf(`Sleeper/${name}`)).runtime
 const asleep = (mesh: RuntimeMesh, name: string): Promise<void> =>
-  mesh.untilTrue(() => host(mesh, name).passive === 1 && host(mesh, name).live === 0)
+  mesh.untilTrue(() => host(mesh, name).host.passive === 1 && host(mesh, name).host.count === 0)
 
 test('[sleep-only-saved]: an idle actor leaves memory, and the next call reads it back from this disk', async () => {
   const mesh = await peers('abc')
@@ -71,7 +71,7 @@ test('[sleep-only-saved]: no actor is passivated while a call runs', async () =>
   mesh.latencyMs = 400
   const slow = ref.slowly('c', 10)
   await mesh.clock.run(3 * IDLE_MS)
-  expect(host(mesh, 'x').passive).toBe(0)
+  expect(host(mesh, 'x').host.passive).toBe(0)
   expect(await mesh.await(slow)).toBe(2)
   expect(made).toBe(1)
 })
@@ -112,10 +112,10 @@ test('a passivated actor moves and stops like any other', async () => {
   expect(made).toBe(1)
   expect(await mesh.await(runtime.ref(Sleeper, 'x').increment(1))).toBe(4)
   await asleep(mesh, 'x')
-  expect(mesh.node(from).runtime.passive).toBe(0)
+  expect(mesh.node(from).runtime.host.passive).toBe(0)
   await mesh.await(runtime.delete('Sleeper', 'x', { keepName: true }))
   await mesh.clock.run(100)
-  expect(mesh.node(to).runtime.passive).toBe(0)
+  expect(mesh.node(to).runtime.host.passive).toBe(0)
 })
 
 test('a roll copies a passivated actor without making an object, so old journals can be retired', async () => {
@@ -124,7 +124,7 @@ test('a roll copies a passivated actor without making an object, so old journals
   for (let index = 0; index < 20; index++)
     await mesh.await(runtime.ref(Sleeper, `x${index}`).increment(index))
   await mesh.clock.run(3 * IDLE_MS)
-  for (const name of 'abc') expect(mesh.node(name).runtime.live).toBe(0)
+  for (const name of 'abc') expect(mesh.node(name).runtime.host.count).toBe(0)
   const before = made
   for (const name of 'abc') await mesh.await(mesh.roll(name))
   await mesh.clock.run(3 * IDLE_MS)
@@ -132,7 +132,7 @@ test('a roll copies a passivated actor without making an object, so old journals
   const open = [...mesh.registry.journals.values()].filter(({ status }) => status.kind === 'open')
   expect([...mesh.registry.shards.values()].flatMap(({ segments }) => segments)).toEqual([])
   expect(mesh.registry.journals.size).toBe(open.length)
-  for (const name of 'abc') expect(mesh.node(name).runtime.live).toBe(0)
+  for (const name of 'abc') expect(mesh.node(name).runtime.host.count).toBe(0)
   for (let index = 0; index < 20; index++)
     expect(await mesh.await(runtime.ref(Sleeper, `x${index}`).peek())).toBe(index)
 })

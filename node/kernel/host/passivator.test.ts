@@ -52,11 +52,11 @@ test('busy actors stay beyond the limit, and leave afterwards without another ca
   const { mesh, runtime, door, guest } = await stage({ limits: { actorBytes: roomFor(1) } })
   const calls = Promise.all([...'abc'].map((name) => guest(name).stay()))
   await mesh.clock.run(1000)
-  expect(runtime.live).toBe(3)
+  expect(runtime.host.count).toBe(3)
   door.resolve()
   await mesh.await(calls)
   await mesh.clock.run(300)
-  expect(runtime.live).toBe(1)
+  expect(runtime.host.count).toBe(1)
 })
 
 test('a quarter leaves each time that the heap is found full', async () => {
@@ -91,7 +91,7 @@ test('a state that grows pushes others out, and weighs as much when it is loaded
   await mesh.await(guest('f').bring(ACTOR_BYTES))
   expect(await visit('f')).toBe('abc')
   await mesh.clock.run(20_000)
-  expect([await visit(''), runtime.actorMemory.used]).toEqual(['def', 0])
+  expect([await visit(''), runtime.host.actorMemory.used]).toEqual(['def', 0])
   expect(await visit('abcf')).toBe('a')
 })
 

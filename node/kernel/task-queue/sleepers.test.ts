@@ -31,7 +31,7 @@ async function stage(peers = 'a') {
     override state = { text: '' }
     override onActivate(): void {
       seen.starts++
-      seen.mostAwake = Math.max(seen.mostAwake, runtime.live)
+      seen.mostAwake = Math.max(seen.mostAwake, runtime.host.count)
     }
     announce(n: number): void {
       this.workflows.start(`${n}`, this._post, n)
@@ -73,7 +73,7 @@ test('actors sleep while they wait for a slot, keep their order, and give way wh
   const { mesh, runtime, seen, door, ticket, inTurn } = await stage()
   await inTurn(60, (n) => ticket(n).announce(n))
   await mesh.clock.run(60_000)
-  expect(runtime.live).toBeLessThan(25)
+  expect(runtime.host.count).toBeLessThan(25)
   expect(seen.starts).toBe(60)
   await mesh.await(Promise.all([ticket(1).cancel(1), runtime.delete('Ticket', '2'), ticket(3).cancel(99)]))
   door.resolve()
@@ -133,7 +133,7 @@ test.each(['slow', 'broken', 'failing'])(
     await mesh.await(runtime.restart('Inbox', 'main', {}))
     await inTurn(150, (n) => ticket(n).tell(n))
     await mesh.clock.run(20_000)
-    expect(runtime.live).toBeLessThan(20)
+    expect(runtime.host.count).toBeLessThan(20)
     expect(seen.starts).toBeLessThan(150 + 50)
     expect([...mesh.nodes.values()].reduce((sum, each) => sum + each.runtime.host.taskQueue.sends, 0)).toBe(
       300,

@@ -41,7 +41,9 @@ async function stage(names = 'abcd', seed = 1): Promise<Stage> {
     sender: senderOf(mesh),
     got: async (name) => mesh.await(first(mesh).runtime.ref(Inbox, name).all()),
     sent: () =>
-      mesh.untilTrue(() => [...mesh.nodes.values()].every(({ runtime }) => runtime.taskQueue.sends === 0)),
+      mesh.untilTrue(() =>
+        [...mesh.nodes.values()].every(({ runtime }) => runtime.host.taskQueue.sends === 0),
+      ),
   }
 }
 
@@ -225,7 +227,7 @@ describe('sends', () => {
     const { runtime } = first(mesh)
     await runtime.ref(Inbox, 'x').send.put('from the app')
     await runtime.ref(Inbox, 'x').send.refuse('bad')
-    await mesh.untilTrue(() => runtime.pending === 0)
+    await mesh.untilTrue(() => runtime.client.pending === 0)
     expect(await got('x')).toEqual(['from the app'])
     expect(sends).toEqual([expect.objectContaining({ from: undefined, method: 'refuse' })])
     expect(await failure(runtime.ref(Inbox, 'x').send.put((() => {}) as unknown as string))).toMatchObject({

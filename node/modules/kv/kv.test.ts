@@ -79,7 +79,7 @@ test('keys of all shards are listed by prefix, sorted', async () => {
   expect(await mesh.await(kv.keys())).toHaveLength(41)
   // A list reads all parts of the store, and creates none.
   await mesh.clock.run(300)
-  const live = [...mesh.nodes.values()].reduce((sum, { runtime }) => sum + runtime.live, 0)
+  const live = [...mesh.nodes.values()].reduce((sum, { runtime }) => sum + runtime.host.count, 0)
   expect(live).toBe(new Set([...names, 'b/1'].map(shardOf)).size)
 })
 
@@ -306,7 +306,7 @@ test('a watch ends with its signal, and with its node', async () => {
   mesh.node('b').runtime.close()
   await mesh.untilTrue(() => cancelled.error !== undefined && closed.error !== undefined)
   expect([cancelled.error?.code, closed.error?.code]).toEqual(['CALL_CANCELLED', 'MESH_UNAVAILABLE'])
-  expect(mesh.node('a').runtime.pending).toBe(0)
+  expect(mesh.node('a').runtime.client.pending).toBe(0)
 })
 
 test('a read that expired because its peer was fenced is repeated', async () => {

@@ -410,11 +410,11 @@ describe('the life of the actor', () => {
     const { mesh, at, room, host, far, run } = await stage(roomWith({ idleMs: 1000 }))
     const seen = see(room.watch.view())
     await run(20_000)
-    expect([starts, mesh.node(host).runtime.passive, seen.last?.live]).toEqual([1, 1, true])
+    expect([starts, mesh.node(host).runtime.host.passive, seen.last?.live]).toEqual([1, 1, true])
     const other = see(at(far).watch.view())
     await run(200)
     expect([starts, other.values]).toEqual([2, seen.values])
-    await mesh.untilTrue(() => mesh.node(host).runtime.passive === 1)
+    await mesh.untilTrue(() => mesh.node(host).runtime.host.passive === 1)
     await mesh.await(room.post('second'))
     await run(200)
     expect(seen.values.map(({ messages }) => messages.length)).toEqual([1, 2])
@@ -429,7 +429,7 @@ describe('the life of the actor', () => {
     const { mesh, room, host, run } = await stage(Napping)
     const seen = see(room.watch.naps())
     await run(10_000)
-    expect([seen.values, starts, mesh.node(host).runtime.passive]).toEqual([[0, 1], 1, 1])
+    expect([seen.values, starts, mesh.node(host).runtime.host.passive]).toEqual([[0, 1], 1, 1])
   })
 
   test('a restore is a change like any other, also of a passivated actor', async () => {
@@ -437,7 +437,7 @@ describe('the life of the actor', () => {
     const [{ record }] = (await mesh.await(room.history())).records as [{ record: number }] & object[]
     await mesh.await(room.post('second'))
     const seen = see(room.watch.count())
-    await mesh.untilTrue(() => mesh.node(host).runtime.passive === 1)
+    await mesh.untilTrue(() => mesh.node(host).runtime.host.passive === 1)
     await mesh.await(restoreOne(mesh.node(host).runtime.past.backups, 'Room', 'x', { record }))
     await run(200)
     expect([seen.values, seen.last?.restarts]).toEqual([[2, 1], 0])

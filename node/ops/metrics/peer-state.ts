@@ -53,7 +53,7 @@ export interface PeerState {
   /** Copies that this peer's journals lack. */
   readonly replicasMissing: number
   /** One-way calls that are not delivered yet, and alarms, of the actors here. */
-  readonly taskQueue: Runtime['taskQueue']
+  readonly taskQueue: Runtime['host']['taskQueue']
   readonly watches: Runtime['watches']['streams']
   readonly indexes: readonly ReplicaStatus[]
   /** Those that run here, by name. */
@@ -64,7 +64,7 @@ export interface PeerState {
   /** The budget. */
   readonly memoryBytes: number
   readonly diskReserveBytes: number
-  readonly actorMemory: Runtime['actorMemory']
+  readonly actorMemory: Runtime['host']['actorMemory']
   readonly disk: DiskMetrics
   readonly background: BackgroundMetrics
 }
@@ -82,10 +82,7 @@ export interface PeerStateParts {
     MeshDriver,
     'boot' | 'members' | 'registry' | 'isHead' | 'quota' | 'background' | 'wall'
   >
-  readonly runtime: Pick<
-    Runtime,
-    'activity' | 'taskQueue' | 'watches' | 'actorMemory' | 'queries' | 'consumers' | 'past'
-  >
+  readonly runtime: Pick<Runtime, 'host' | 'watches' | 'queries' | 'consumers' | 'past'>
   readonly memoryBytes: number
   readonly diskReserveBytes: number
   readonly disk: () => Promise<DiskMetrics>
@@ -112,7 +109,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     journals: driver.registry?.journals.size ?? 0,
     calls: callsByType(runtime),
     replicasMissing: replicasMissing(driver, living),
-    taskQueue: runtime.taskQueue,
+    taskQueue: runtime.host.taskQueue,
     watches: runtime.watches.streams,
     indexes: runtime.queries.replicas.statuses,
     consumers: runtime.consumers.standings,
@@ -124,7 +121,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     isPaused: driver.registry?.isPaused === true,
     archive: runtime.past.archiver.status,
     now: driver.wall,
-    actorMemory: runtime.actorMemory,
+    actorMemory: runtime.host.actorMemory,
   }
 }
 
@@ -139,9 +136,9 @@ function byStanding(shards: readonly ShardEntry[]): ReadonlyMap<string, number> 
   return counts
 }
 
-function callsByType(runtime: Pick<Runtime, 'activity'>): ReadonlyMap<string, TypeCalls> {
+function callsByType(runtime: Pick<Runtime, 'host'>): ReadonlyMap<string, TypeCalls> {
   const types = new Map<string, TypeCalls>()
-  for (const [key, { waiting, waitingMs, running }] of runtime.activity()) {
+  for (const [key, { waiting, waitingMs, running }] of runtime.host.activity()) {
     const type = typeOfActor(key)
     const calls = types.get(type) ?? { waiting: 0, waitingMs: 0, runningMs: 0 }
     calls.waiting += waiting

@@ -18,7 +18,8 @@ const READY_MS = 5000
 /** A change reaches its replicas in milliseconds. */
 const SAVED_MS = 5000
 
-type Actors = Pick<Runtime, 'activity' | 'problemOf' | 'savedOf'>
+/** A fenced peer gets a new `host`, so it is looked up at each use. */
+type Actors = { readonly host: Pick<Runtime['host'], 'activity' | 'problemOf' | 'savedOf'> }
 
 interface Found extends Warning {
   /** Of several with the same key, the worst is reported. */
@@ -37,7 +38,7 @@ export class CallWarnings {
 
   /** What is wrong at this moment. To be called every second or so; `now` in monotonic milliseconds. */
   look(now: number): readonly Warning[] {
-    const actors = [...this.#actors.activity()]
+    const actors = [...this.#actors.host.activity()]
     this.#usual.look(actors.flatMap(runsOf))
     const saving = this.#saving
     this.#saving = new Map()
@@ -54,7 +55,7 @@ export class CallWarnings {
     before: { readonly durable: number; readonly since: number } | undefined,
     now: number,
   ): number {
-    const durable = this.#actors.savedOf(actor)?.durable ?? 0
+    const durable = this.#actors.host.savedOf(actor)?.durable ?? 0
     const last = before?.durable === durable ? before : { durable, since: now }
     this.#saving.set(actor, last)
     return last.since
@@ -68,7 +69,7 @@ export class CallWarnings {
     if (longest !== undefined && !longest.isComputing && this.#usual.isTooLong(longest))
       return this.#tooLong(longest, waiting)
     if (isStarting === true && waitingMs > READY_MS) {
-      const problem = this.#actors.problemOf(actor) || 'its constructor or onActivate has not returned'
+      const problem = this.#actors.host.problemOf(actor) || 'its constructor or onActivate has not returned'
       return notReady(actor, waiting, waitingMs, problem)
     }
     return waiting >= CROWD && waitingMs > CROWD_MS ? crowded(actor, waiting, waitingMs, longest) : undefined

@@ -14,7 +14,7 @@ import type { Warnings } from './warnings.ts'
 
 export interface MetricsInit {
   readonly mesh: Pick<MeshHandle, 'background' | 'self' | 'members' | 'answer' | 'ask'>
-  readonly runtime: Pick<Runtime, 'activity' | 'queries'>
+  readonly runtime: Pick<Runtime, 'host' | 'queries'>
   readonly refOf: (peer: PeerId) => PeerRef
   readonly disk: () => Promise<DiskMetrics>
   readonly warnings: Pick<Warnings, 'texts'>
@@ -71,7 +71,7 @@ export class Metrics {
     const { rss, heapUsed } = process.memoryUsage()
     const actors: BusyActor[] = []
     const running: { type: string; method: string }[] = []
-    for (const [key, activity] of runtime.activity()) {
+    for (const [key, activity] of runtime.host.activity()) {
       const type = typeOfActor(key)
       if (isReserved(type)) continue
       const { running: runs, savingMs: _savingMs, ...others } = activity

@@ -269,7 +269,7 @@ export function actorStatus(actor: PlacedActor, driver: MeshDriver, runtime: Run
     ...(isUnfit(actor) && { unfit: true }),
     replicas: replicasOf(driver, actor).map(({ peer }) => peerRef(driver, peer)),
     replicasWanted: actor.options.class.replicas,
-    ...(actor.owner === driver.boot ? runtime.savedOf(actor.key) : undefined),
+    ...(actor.owner === driver.boot ? runtime.host.savedOf(actor.key) : undefined),
   }
 }
 
@@ -279,7 +279,7 @@ function causeOf(actor: PlacedActor, driver: MeshDriver, runtime: Runtime): stri
   if (owner === null) return driver.whyNoOwner(shard)
   const quarantined = poisonChecks.find(isQuarantined)
   if (quarantined !== undefined) return quarantineReason(actor, quarantined)
-  return notice?.text ?? (owner === driver.boot ? runtime.problemOf(key) : causeOfLost(owner, driver))
+  return notice?.text ?? (owner === driver.boot ? runtime.host.problemOf(key) : causeOfLost(owner, driver))
 }
 
 /** Why actors on that boot do not answer; empty if no reason is known. */

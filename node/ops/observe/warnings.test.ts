@@ -98,9 +98,11 @@ test('a lock that lasts is told with its transaction, and without the advice for
   const running = [{ method: '#lock', forMs: 8000, lock }]
   const activity = { waiting: 0, waitingMs: 0, saving: 0, savingMs: 0, running }
   const warnings = new CallWarnings({
-    activity: () => [[parseActorKey('Ship/x'), activity]],
-    problemOf: () => '',
-    savedOf: () => undefined,
+    host: {
+      activity: () => [[parseActorKey('Ship/x'), activity]],
+      problemOf: () => '',
+      savedOf: () => undefined,
+    },
   })
   expect(warnings.look(0).map(({ text }) => text)).toEqual([
     'Ship/x has been locked for 8 s by a transaction of the app. It has voted, and waits for the decision of Ship/y. "mesh explain Ship/x" says more',
@@ -124,9 +126,11 @@ test('an actor that always has reads on their way to its replicas causes no warn
   const told = (savingMs: number): number => {
     const reads = { waiting: 0, waitingMs: 0, saving: 5, savingMs, running: [] }
     const warnings = new CallWarnings({
-      activity: () => [[actor, reads]],
-      problemOf: () => '',
-      savedOf: () => ({ durable: 7, unsaved: 0 }),
+      host: {
+        activity: () => [[actor, reads]],
+        problemOf: () => '',
+        savedOf: () => ({ durable: 7, unsaved: 0 }),
+      },
     })
     return Array.from({ length: 20 }, (_, second) => warnings.look(second * 1000)).flat().length
   }

@@ -9,7 +9,7 @@ import { DiskTrend } from './disk-trend.ts'
 import { inFull, LastingWarnings, type Warning } from './lasting-warnings.ts'
 
 export interface WarningsInit {
-  readonly runtime: Pick<Runtime, 'activity' | 'problemOf' | 'savedOf'>
+  readonly runtime: Pick<Runtime, 'host'>
   /** What is wrong with the mesh, as this peer sees it. */
   readonly ofMesh: () => readonly Warning[]
   /** Bytes that the peer's disk has left above its reserve. */
@@ -54,7 +54,7 @@ export class Warnings {
 
   /** The event loop has just been blocked. */
   blocked(block: Block, now: number): void {
-    const awaiting = [...this.#init.runtime.activity()].flatMap(runsOf).map(({ method }) => method)
+    const awaiting = [...this.#init.runtime.host.activity()].flatMap(runsOf).map(({ method }) => method)
     const text = this.#blocks.toReport(block, awaiting, now)
     if (text !== undefined) this.#init.warn('BLOCKED', text)
   }

@@ -231,7 +231,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     journals: 1,
     replicasMissing: 0,
     risks: [],
-    taskQueue: runtime.taskQueue,
+    taskQueue: runtime.host.taskQueue,
     watches: runtime.watches.streams,
     disk: { used: { journals: 1, registry: 1, retained: 0, other: 1 }, free: 9 },
   })

@@ -67,7 +67,7 @@ export class RuntimeMesh extends SimMesh {
       settings: SETTINGS,
       onStart: (peer) => this.#started(peer),
       describe: (id) => ({
-        types: this.node(id).runtime.types,
+        types: this.node(id).runtime.parts.types.names,
         labels: this.labels,
       }),
       capabilities: (id) => this.node(id).runtime.capabilities,
@@ -131,7 +131,7 @@ export class RuntimeMesh extends SimMesh {
   move(key: string, to?: string): Promise<CommandResult> {
     const { key: actor, epoch } = this.registry.shards.of(key as ActorKey)!
     const able = this.#others(this.hostOf(key)).filter(({ self }) =>
-      this.node(self).runtime.types.includes(typeOfActor(actor)),
+      this.node(self).runtime.parts.types.names.includes(typeOfActor(actor)),
     )
     const { self } = to === undefined ? able[Math.floor(this.random() * able.length)]! : this.node(to).peer
     const committed = this.#leading.command({ kind: 'move', shard: actor, epoch, to: self })

@@ -79,7 +79,7 @@ test('[copy-without-object] an actor whose start fails is copied', async () => {
 
 test('[copy-without-object] an actor that sleeps is copied without a start', async () => {
   const { mesh, starts, add, restart, isRetired } = await stage()
-  await mesh.untilTrue(() => mesh.node('a').runtime.passive === 1)
+  await mesh.untilTrue(() => mesh.node('a').runtime.host.passive === 1)
   await restart()
   await mesh.untilTrue(isRetired)
   expect(starts).toHaveBeenCalledOnce()
