@@ -2,12 +2,11 @@
 // survive). Requests carry an ID and get one answer. Events and load reports need no request.
 
 import type { Report } from '../mesh/registry/types.ts'
-import type { DeleteOptions } from '../node/api/actor-options.ts'
 import { BadInputError, type Executed } from '../node/api/errors.ts'
-import type { LeaveOutcome, MemberStatus, NodeEvents, NodeOptions, NodeStatus } from '../node/api/node.ts'
+import type { MemberStatus, NodeEvents, NodeOptions, NodeStatus } from '../node/api/node.ts'
 import type { GroupStatus } from '../node/api/status.ts'
 import type { WireError } from '../node/ops/control/wire.ts'
-import type { DrivePlan, OperationEvent } from './chaos/workload.ts'
+import type { OperationEvent } from './chaos/workload.ts'
 import type { Route } from './links/redirect.ts'
 
 /** Options of one peer: the NodeOptions that can be sent to another process. */
@@ -53,52 +52,10 @@ export interface PeerSnapshot {
   readonly reports: readonly Report[]
 }
 
-export interface PeerRequests {
-  start: { readonly request: PeerOptions; readonly response: PeerSnapshot }
-  snapshot: { readonly request: undefined; readonly response: PeerSnapshot }
-  /** Serves the gateway that the module of the actors describes. Answers with its port. */
-  serve: { readonly request: { readonly actors: string }; readonly response: number }
-  invite: { readonly request: undefined; readonly response: string }
-  rotate: { readonly request: undefined; readonly response: undefined }
-  expel: { readonly request: { readonly peer: string }; readonly response: undefined }
-  call: {
-    readonly request: {
-      readonly type: string
-      readonly name: string
-      readonly method: string
-      readonly args: readonly unknown[]
-      readonly timeoutMs?: number
-    }
-    readonly response: unknown
-  }
-  createActor: {
-    readonly request: { readonly type: string; readonly name: string }
-    readonly response: undefined
-  }
-  deleteActor: {
-    readonly request: { readonly type: string; readonly name: string; readonly options: DeleteOptions }
-    readonly response: undefined
-  }
-  load: { readonly request: LoadPlan; readonly response: undefined }
-  /** Stops the load. Answers when the running calls have ended and are reported. */
-  unload: { readonly request: undefined; readonly response: undefined }
-  /** Starts clients of a workload. */
-  drive: { readonly request: DrivePlan; readonly response: undefined }
-  /** Stops the clients. Answers when their last operations have ended and are reported. */
-  rest: { readonly request: undefined; readonly response: undefined }
-  routes: { readonly request: readonly Route[]; readonly response: undefined }
-  /** Makes every sync take longer. */
-  disk: { readonly request: { readonly syncMs: number }; readonly response: undefined }
-  /** The reason that `/servingz` would give. */
-  whyNotServing: { readonly request: undefined; readonly response: string | undefined }
-  leave: { readonly request: undefined; readonly response: LeaveOutcome }
-  close: { readonly request: undefined; readonly response: undefined }
-}
-export type PeerRequestKind = keyof PeerRequests
-
 export interface PeerRequest {
   readonly id: number
-  readonly kind: PeerRequestKind
+  /** The name of a handler in peer-process.ts. */
+  readonly kind: string
   readonly body: unknown
 }
 

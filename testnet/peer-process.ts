@@ -16,16 +16,16 @@ import { exitNow } from '../node/peer/platform/exit.ts'
 import { importNative } from '../node/peer/platform/native.ts'
 import type { GatewayOptions } from '../node/web/http/options.ts'
 import { Clients } from './chaos/clients.ts'
+import type { DrivePlan } from './chaos/workload.ts'
 import { surviveFullDisk } from './disk/full.ts'
 import { slowDisk } from './disk/slow.ts'
 import {
+  type LoadPlan,
   notForIpc,
   type PeerEvent,
   type PeerMessage,
   type PeerOptions,
   type PeerRequest,
-  type PeerRequestKind,
-  type PeerRequests,
   type PeerSnapshot,
 } from './ipc.ts'
 import { redirect } from './links/redirect.ts'
@@ -96,7 +96,7 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
   return snapshot()
 }
 
-async function serve({ actors }: { readonly actors: string }): Promise<number> {
+async function serve(actors: string): Promise<number> {
   const { createGateway } = await import('../node/web/http/gateway.ts')
   const server = createServer()
   createGateway(running(), (await importApp(actors)).gateway as GatewayOptions).attach(server)
@@ -109,60 +109,46 @@ function snapshot(): PeerSnapshot {
   return { status: it.status(), members: it.members(), groups: it.groups(), reports: it.reports() }
 }
 
-async function unload(): Promise<undefined> {
+const unload = async (): Promise<undefined> => {
   await load?.stop()
   load = undefined
-  return undefined
 }
 
-async function rest(): Promise<undefined> {
-  await (await clients)?.stop()
-  return undefined
-}
+const rest = async (): Promise<void> => (await clients)?.stop()
 
-const handlers: {
-  readonly [K in PeerRequestKind]: (
-    body: PeerRequests[K]['request'],
-  ) => PeerRequests[K]['response'] | Promise<PeerRequests[K]['response']>
-} = {
+/** The requests of a testnet. `Peer.request` takes its types from here. */
+const handlers = {
   start,
   snapshot,
+  /** Serves the gateway that the module of the actors describes. Answers with its port. */
   serve,
   invite: () => running().invite(),
   rotate: async () => void (await running().rotateSecret()),
-  expel: async ({ peer }) => void (await running().expel(peer, { force: true })),
-  call: ({ type, name, method, args, timeoutMs }) =>
-    running().call(type, name, method, args, timeoutMs === undefined ? undefined : { timeoutMs }),
-  createActor: async ({ type, name }) => {
-    await running().createActor(type, name)
-    return undefined
-  },
-  deleteActor: async ({ type, name, options }) => {
-    await running().deleteActor(type, name, options)
-    return undefined
-  },
-  load: async (plan) => {
+  expel: async (peer: string) => void (await running().expel(peer, { force: true })),
+  call: (call: Parameters<MeshNode['call']>) => running().call(...call),
+  createActor: async (args: Parameters<MeshNode['createActor']>) =>
+    void (await running().createActor(...args)),
+  deleteActor: async (args: Parameters<MeshNode['deleteActor']>) =>
+    void (await running().deleteActor(...args)),
+  load: async (plan: LoadPlan): Promise<undefined> => {
     await unload()
     load = new Load(running(), plan, (report) => void send({ kind: 'load', report }))
-    return undefined
   },
+  /** Stops the load. Answers when the running calls have ended and are reported. */
   unload,
-  drive: async (plan) => {
+  /** Starts clients of a workload. */
+  drive: async (plan: DrivePlan) => {
     clients = rest().then(async () =>
       Clients.start(await started.promise, plan, (event) => send({ kind: 'operation', event })),
     )
     await clients
-    return undefined
   },
+  /** Stops the clients. Answers when their last operations have ended and are reported. */
   rest,
-  routes: async (routes) => {
-    redirect(routes)
-    return undefined
-  },
-  disk: async ({ syncMs }) => {
-    await slowDisk(syncMs)
-    return undefined
-  },
+  routes: redirect,
+  /** Makes every sync take this many milliseconds longer. */
+  disk: slowDisk,
+  /** The reason that `/servingz` would give. */
   whyNotServing: () => {
     const [measured] = measuredNodes
     return measured === undefined ? 'its node does not run' : measured.readiness.whyNotServing()
@@ -171,15 +157,15 @@ const handlers: {
     asked = true
     return running().leave()
   },
-  close: async () => {
+  close: async (): Promise<undefined> => {
     asked = true
     await running()[CLOSE]()
-    return undefined
   },
 }
+export type PeerHandlers = typeof handlers
 
 process.on('message', (request: PeerRequest) => {
-  const handle = handlers[request.kind] as (body: unknown) => unknown
+  const handle = handlers[request.kind as keyof PeerHandlers] as (body: unknown) => unknown
   Promise.resolve()
     .then(() => handle(request.body))
     .then((value) =>

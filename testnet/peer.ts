@@ -18,11 +18,10 @@ import {
   type PeerEvent,
   type PeerMessage,
   type PeerOptions,
-  type PeerRequestKind,
-  type PeerRequests,
   type PeerSnapshot,
 } from './ipc.ts'
 import { guardChild } from './orphans.ts'
+import type { PeerHandlers } from './peer-process.ts'
 
 /** Starting includes joining. Longer than a node itself waits for contact and admission. */
 const START_MS = 60_000
@@ -131,7 +130,7 @@ export class Peer {
   }
 
   async serve(actors: string): Promise<void> {
-    this.#httpPort = await this.request('serve', { actors })
+    this.#httpPort = await this.request('serve', actors)
   }
 
   /** @internal `leave` hands actors over first; `close` does not. Both keep the disk for the next start. */
@@ -176,11 +175,11 @@ export class Peer {
     this.#peerId = undefined
   }
 
-  request<K extends PeerRequestKind>(
+  request<K extends keyof PeerHandlers>(
     kind: K,
-    body: PeerRequests[K]['request'],
+    body: Parameters<PeerHandlers[K]>[0],
     timeoutMs: number = DEFAULT_REQUEST_MS,
-  ): Promise<PeerRequests[K]['response']> {
+  ): Promise<Awaited<ReturnType<PeerHandlers[K]>>> {
     const state = this.#state
     if (state.kind === 'stopped') {
       const lastWords = state.why.startsWith('exit code') ? `\n${this.logTail()}` : ''

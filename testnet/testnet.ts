@@ -248,7 +248,7 @@ export class Testnet {
   rotateSecret = (by: number): Promise<undefined> => this.peer(by).request('rotate', undefined)
   /** Has a peer expel another one, whatever copies that has. Only a start with `wipe` brings it back, as a new peer. */
   expel = (by: number, number: number): Promise<undefined> =>
-    this.peer(by).request('expel', { peer: this.peer(number).peerId ?? '' })
+    this.peer(by).request('expel', this.peer(number).peerId ?? '')
 
   /** Makes a peer hand its actors over, leave, and end. */
   leave = async (number: number): Promise<void> => void (await this.peer(number).stop('leave'))
@@ -267,7 +267,7 @@ export class Testnet {
   }
   /** Makes every sync of a peer take this many milliseconds longer, until it is set to 0 or the peer restarts. */
   async slowDisk(number: number, syncMs: number): Promise<void> {
-    await this.peer(number).request('disk', { syncMs })
+    await this.peer(number).request('disk', syncMs)
   }
 
   /** Kills a peer if it runs, and starts it again. */
@@ -303,8 +303,9 @@ export class Testnet {
     args: readonly unknown[] = [],
     timeoutMs?: number,
   ): Promise<unknown> {
-    const body = { type, name, method, args, ...(timeoutMs !== undefined && { timeoutMs }) }
-    return this.peer(number).request('call', body, Math.min((timeoutMs ?? NO_LIMIT_MS) + 5_000, NO_LIMIT_MS))
+    const options = timeoutMs === undefined ? undefined : { timeoutMs }
+    const waitMs = Math.min((timeoutMs ?? NO_LIMIT_MS) + 5_000, NO_LIMIT_MS)
+    return this.peer(number).request('call', [type, name, method, args, options], waitMs)
   }
 
   /**
@@ -328,10 +329,10 @@ export class Testnet {
   }
 
   createActor(number: number, type: string, name: string): Promise<undefined> {
-    return this.peer(number).request('createActor', { type, name })
+    return this.peer(number).request('createActor', [type, name])
   }
   deleteActor(number: number, type: string, name: string, options: DeleteOptions = {}): Promise<undefined> {
-    return this.peer(number).request('deleteActor', { type, name, options })
+    return this.peer(number).request('deleteActor', [type, name, options])
   }
 
   /** Starts a load from within a peer, which is reported to `onLoad`. */
