@@ -148,7 +148,7 @@ function askRunningNode(
   findings: Findings,
 ) {
   const types = compared?.flatMap(({ type, indexes }) => (indexes.length > 0 ? type : [])) ?? []
-  return run.services.control(run.options().dataDir).rows({ file, key, types }, (line) => {
+  return run.services.control(run.options().dataDir).follow('POST /v1/rows', { file, key, types }, (line) => {
     if ('actor' in line) return findings.addOldRows(line.actor, line.rows)
     if (compared !== undefined) findings.addOldRelease(line.outline)
     for (const { type, version } of line.migrating) findings.addMigration(type, version)

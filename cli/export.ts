@@ -40,7 +40,7 @@ With <type>/<name>, it writes the state of that actor as it is stored, also if i
     try {
       await run.services
         .control(dataDir)
-        .changes({ type: argument(run, 0), after, follow }, write, over.signal)
+        .follow('POST /v1/changes', { type: argument(run, 0), after, follow }, write, over.signal)
     } finally {
       forget()
       await io.flushed()

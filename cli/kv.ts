@@ -118,7 +118,8 @@ async function watch(run: Run) {
   try {
     const what = prefix ? { prefix: key } : { key }
     const request = after === undefined ? what : { ...what, after }
-    await controlOf(run).kvWatch(
+    await controlOf(run).follow(
+      'POST /v1/kv/watch',
       request,
       (change) => run.io.out(json ? `${JSON.stringify(change)}\n` : changeLine(change)),
       over.signal,

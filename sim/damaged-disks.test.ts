@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest'
 import { type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
+import { recoverBoot } from '../node/ops/giving-up.ts'
 import { meshWarnings } from '../node/ops/observe/mesh-warnings.ts'
-import { recoverBoot } from '../node/peer/giving-up.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
 import { type Stage, stage, threeCopies } from './stage.ts'

@@ -11,7 +11,7 @@ const forPeer = (name: 'kill' | 'freeze' | 'thaw', summary: string, done: string
   options: (command) => void dirOption(command),
   async run(run) {
     const peer = parsePeer(argument(run, 0))
-    await testnetOf(run)[name](peer)
+    await testnetOf(run).send(`POST /v1/${name}`, { peer })
     run.print({ [done]: peer }, () => `peer ${peer} is ${done}\n`)
     return undefined
   },
@@ -42,7 +42,7 @@ const cut: CommandSpec = {
   async run(run) {
     const [from, to] = [parsePeer(argument(run, 0)), parsePeer(argument(run, 1))]
     const { oneWay } = run.options<CommonOptions & { readonly oneWay: boolean }>()
-    await testnetOf(run).cut(from, to, oneWay)
+    await testnetOf(run).send('POST /v1/cut', { from, to, oneWay })
     run.print({ cut: { from, to, oneWay } }, () => `cut: ${from} ${oneWay ? '→' : '↔'} ${to}\n`)
     return undefined
   },
@@ -53,7 +53,7 @@ const heal: CommandSpec = {
   summary: 'Repair every link.',
   options: (command) => void dirOption(command),
   async run(run) {
-    await testnetOf(run).heal()
+    await testnetOf(run).send('POST /v1/heal', {})
     run.print({ healed: true }, () => 'every link is whole\n')
     return undefined
   },

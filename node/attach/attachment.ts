@@ -17,18 +17,12 @@ import type { Enter } from '../kernel/call/through.ts'
 import { toFrame } from '../kernel/messages/remote-error.ts'
 import type { Committer, Perform } from '../kernel/transaction/app-transactions.ts'
 import type { Page } from '../ops/metrics/server.ts'
+import { OPERATIONS } from '../ops/operations.ts'
 import type { Node } from '../peer/node.ts'
 import { realRandom } from '../ports/real-world.ts'
 import { routeOf } from '../web/http/streams.ts'
 import type { Asked, Channel } from './channel.ts'
-import {
-  ASK_NEXT_HOLDER,
-  type Envelope,
-  type Kind,
-  METHODS,
-  REGISTER_AGAIN,
-  type Requests,
-} from './protocol.ts'
+import { ASK_NEXT_HOLDER, type Envelope, type Kind, REGISTER_AGAIN, type Requests } from './protocol.ts'
 import { ServedWatch, typeAt } from './watches.ts'
 
 /** A process that has not confirmed this many events misses further ones. Otherwise a frozen one would fill the holder's memory. */
@@ -183,13 +177,14 @@ export class Attachment {
 
   async #method({ name, args, hasOptions }: Requests['method'][0], options: CallOptions): Promise<unknown> {
     const { peer, show } = this.#init
-    const count = Number(METHODS[name] === 'fail')
+    const { kind } = OPERATIONS[name]
+    const count = Number(kind === 'once')
     this.unrepeatable += count
     try {
       return await Reflect.apply(peer[name], peer, hasOptions ? [...args, options] : args)
     } finally {
       this.unrepeatable -= count
-      if (count > 0 || ['invite', 'resume', 'migrate'].includes(name)) show() // The next `status()` shows what it has done.
+      if (kind === 'once' || kind === 'repeatable') show() // The next `status()` shows what it has done.
     }
   }
 
@@ -227,7 +222,7 @@ export class Attachment {
 }
 
 const isUnrepeatable = (kind: Kind, body: unknown): boolean =>
-  kind === 'method' && METHODS[(body as Requests['method'][0]).name] === 'fail'
+  kind === 'method' && OPERATIONS[(body as Requests['method'][0]).name].kind === 'once'
 
 /** If it fails, the holder's next look for dead processes repeats it. */
 export function detach(peer: Node, boot: BootId): void {

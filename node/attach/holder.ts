@@ -12,12 +12,13 @@ import { runningRows } from '../modules/release-check/rows.ts'
 import { type ControlServer, serveNode } from '../ops/control/serve.ts'
 import type { DashServer } from '../ops/dash/serve-dash.ts'
 import type { Page } from '../ops/metrics/server.ts'
+import { isView, OPERATION_NAMES } from '../ops/operations.ts'
 import type { Node } from '../peer/node.ts'
 import type { Receipt } from '../web/http/stream-socket.ts'
 import { type Batch, routeOf } from '../web/http/streams.ts'
 import { Attachment, detach } from './attachment.ts'
 import { Channel } from './channel.ts'
-import { type Envelope, type Hello, type Kind, type Notices, VERSION, VIEWED, type View } from './protocol.ts'
+import { type Envelope, type Hello, type Kind, type Notices, VERSION, type View } from './protocol.ts'
 import { type Candidate, KnownReleases, lineOf, outranks } from './succession.ts'
 
 const VIEW_EVERY_MS = 1000
@@ -84,7 +85,7 @@ export class Holder {
     const isControlled = options.control === true || options.dashboard === true
     await this.#releases.read()
     this.#releases.meet(hello.candidate)
-    const control = isControlled ? await import('../ops/control/server.ts') : undefined
+    const control = isControlled ? await import('../ops/control/routes.ts') : undefined
     const routes = control?.controlRoutes(peer, fileOf(options.actors ?? {}), (...backup) =>
       runningRows(peer.runtime.parts, ...backup),
     )
@@ -183,7 +184,7 @@ export class Holder {
   }
 
   #view(peer: Node): View {
-    const answers = Object.fromEntries(VIEWED.map((name) => [name, peer[name]()]))
+    const answers = Object.fromEntries(OPERATION_NAMES.filter(isView).map((name) => [name, peer[name]()]))
     return { ...answers, dashboard: this.dashboard, isCutOff: routeOf(peer[MESH]).isCutOff() } as View
   }
 

@@ -5,7 +5,7 @@
 // with that peer. All others go to forwarder.ts.
 
 import { randomUUID } from 'node:crypto'
-import { isAbsolute, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { checkUser, decodeUser } from '../../checkpoint/records/codec.ts'
 import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
 import { parseActorKey } from '../../mesh/ids.ts'
@@ -15,9 +15,9 @@ import type { CallOptions } from '../api/call-options.ts'
 import { CLOSE } from '../api/close.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { Change, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../api/indexes.ts'
+import type { ImportedActor } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
 import type { LeaveOutcome, MeshNode, NodeEvents, NodeOptions } from '../api/node.ts'
-import type { RestoreActorsOptions } from '../api/restoring.ts'
 import { outside } from '../api/running-call.ts'
 import { needed, type Services } from '../api/services.ts'
 import type { ActorStatus } from '../api/status.ts'
@@ -40,7 +40,6 @@ import { isBuiltIn, KV_TYPE, refuseReserved } from '../kernel/type/reserved.ts'
 import { CLIENT_BYTES, memoryBudget } from '../limits/memory-budget.ts'
 import { defaultLimits, weightOfCall } from '../limits/runtime-limits.ts'
 import { KeyValue } from '../modules/kv/kv.ts'
-import { checkedAddress } from '../modules/past/archive/archive-reader.ts'
 import type { PassEnd } from '../modules/queries/change-feed.ts'
 import { cursorOf } from '../modules/queries/cursor.ts'
 import { feedLoops, type OpenFeed, onceEach } from '../modules/queries/feed-loops.ts'
@@ -48,6 +47,7 @@ import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../modules/que
 import { beginPresence, checkedIdentity } from '../modules/watches/presence.ts'
 import { Reader } from '../modules/watches/reader.ts'
 import { serveMetrics } from '../ops/metrics/server.ts'
+import { isView, OPERATION_NAMES, OPERATIONS, type OperationName, type ViewName } from '../ops/operations.ts'
 import { checkOptions } from '../peer/checked-options.ts'
 import { HolderLock } from '../peer/directory/holder-lock.ts'
 import type { Node } from '../peer/node.ts'
@@ -58,15 +58,7 @@ import { tracing } from '../ports/tracing.ts'
 import { ROUTE, routeOf, type StreamRoute } from '../web/http/streams.ts'
 import { type Channel, ChannelClosed } from './channel.ts'
 import { Forwarder, nodeClosed, type Request } from './forwarder.ts'
-import {
-  type Kind,
-  METHODS,
-  type Method,
-  type Queried,
-  type Source,
-  VIEWED,
-  type Viewed,
-} from './protocol.ts'
+import type { Kind, Queried, Source } from './protocol.ts'
 import { Tenancy, type TenancyInit } from './tenancy.ts'
 import { currentRun, forwardTransaction } from './transactions.ts'
 import { type Holders, LastingWatch } from './watches.ts'
@@ -112,14 +104,13 @@ class ProcessNode {
       await node.#finish()
       throw error
     }
-    const methods = Object.fromEntries([
-      ...VIEWED.map((name) => [name, () => node.#viewed(name)]),
-      ...Object.keys(METHODS).map((name) => [
-        name,
-        (...args: unknown[]) => asNode(() => node.#method(name as Method, args)),
-      ]),
-    ]) as Pick<MeshNode, Viewed | Method>
-    return Object.assign(node, methods)
+    const methods = OPERATION_NAMES.map((name) => [
+      name,
+      isView(name)
+        ? () => node.#viewed(name)
+        : (...args: unknown[]) => asNode(() => node.#method(name, args)),
+    ])
+    return Object.assign(node, Object.fromEntries(methods) as Pick<MeshNode, OperationName>)
   }
 
   private constructor(options: NodeOptions) {
@@ -519,28 +510,25 @@ class ProcessNode {
       this.#forwarder.ask({ kind: 'batch', what: 'a POST', body: () => ({ peer, batch }) }) as never,
   }
 
-  #viewed<Name extends Viewed>(name: Name): ReturnType<MeshNode[Name]> {
+  #viewed<Name extends ViewName>(name: Name): ReturnType<MeshNode[Name]> {
     const { peer, view } = this.#shown
     const answer = peer?.[name]() ?? (name === 'status' ? { ...view!.status, attached: true } : view![name])
     return answer as ReturnType<MeshNode[Name]>
   }
 
-  #method(name: Method, given: readonly unknown[]): Promise<unknown> {
+  #method(name: OperationName, given: readonly unknown[]): Promise<unknown> {
     return this.#either(
       (peer) => Reflect.apply(peer[name], peer, given),
       () => this.#forward(this.#requestFor(name, given)),
     )
   }
 
-  #requestFor(name: Method, given: readonly unknown[]): Request<'method'> {
-    const nameOf = (type: unknown) =>
-      typeof type === 'function' ? this.#tenancy.types.find(type as ActorClass)!.name : type
-    const args = given.map(nameOf)
-    // The holder may have another working directory.
-    if (name === 'backup') args[0] = resolve(args[0] as string)
-    if (name === 'restoreActors' && args[1]) args[1] = withAbsoluteSource(args[1])
-    if (name === 'actors' && args[0])
-      args[0] = { ...args[0], type: nameOf(Reflect.get(Object(args[0]), 'type')) }
+  #requestFor(name: OperationName, given: readonly unknown[]): Request<'method'> {
+    const { kind, forHolder } = OPERATIONS[name]
+    const nameOf = <Given>(type: Given): Given | string =>
+      typeof type === 'function' ? this.#tenancy.types.find(type as unknown as ActorClass)!.name : type
+    const named = given.map(nameOf)
+    const args = forHolder?.(named, nameOf) ?? named
     const last = Object(args.at(-1))
     const hasOptions = 'signal' in last || 'onProgress' in last
     if (hasOptions) args.pop()
@@ -549,15 +537,15 @@ class ProcessNode {
     } catch (cause) {
       throw new BadInputError(`${name}: ${(cause as Error).message}. Give plain data`, { cause })
     }
-    const [type, actor] = args as [string, string]
-    const actorName = name === 'importActor' ? Object(actor).name : actor
+    const [type, actor] = args as [string, string | ImportedActor]
+    const actorName = typeof actor === 'string' ? actor : actor?.name
     return {
       kind: 'method',
       what: `node.${name}`,
       body: () => ({ name, args, hasOptions }),
       options: hasOptions ? last : {},
-      ...(METHODS[name] === 'call' ? { to: this.#target(type, actorName).key } : { lasts: 'at the holder' }),
-      isOnce: METHODS[name] === 'fail',
+      ...(kind === 'call' ? { to: this.#target(type, actorName).key } : { lasts: 'at the holder' }),
+      isOnce: kind === 'once',
     }
   }
 
@@ -585,13 +573,6 @@ class ProcessNode {
       stopped.abort()
     }
   }
-}
-
-function withAbsoluteSource({ source, ...options }: RestoreActorsOptions): RestoreActorsOptions {
-  if (source === undefined) return options
-  const address = typeof source === 'string' ? { url: source } : { ...source }
-  const url = checkedAddress(address)
-  return { ...options, source: isAbsolute(url) ? { ...address, url } : source }
 }
 
 const referentOf = ({ type, name, init }: Referent): Referent => ({ type, name, init })

@@ -14,6 +14,7 @@ import type { ErrorFrame } from '../kernel/messages/remote-error.ts'
 import type { Selection } from '../kernel/messages/selection.ts'
 import type { Commit } from '../kernel/transaction/app-transactions.ts'
 import type { PassEnd } from '../modules/queries/change-feed.ts'
+import type { OperationName, ViewName } from '../ops/operations.ts'
 import type { Batch } from '../web/http/streams.ts'
 import type { Candidate } from './succession.ts'
 
@@ -28,11 +29,8 @@ export interface Hello {
   readonly meshId: string | undefined
 }
 
-/** The methods that answer at once. An attached process answers them from a {@link View}. */
-export const VIEWED = ['status', 'members', 'groups', 'reports', 'invites', 'migrations'] as const
-export type Viewed = (typeof VIEWED)[number]
-
-export type View = { readonly [Name in Viewed]: ReturnType<MeshNode[Name]> } & {
+/** From this, an attached process answers the synchronous methods of its node. */
+export type View = { readonly [Name in ViewName]: ReturnType<MeshNode[Name]> } & {
   readonly dashboard: string | undefined
   readonly isCutOff: boolean
 }
@@ -46,55 +44,6 @@ export interface Notices {
   readonly ending: 'process' | 'member'
   readonly batch: Batch
 }
-
-/**
- * The asynchronous methods of a node, and what becomes of each if the holder ends before its answer.
- *
- * - `repeat`: it reads, or a second time does no harm. The next holder gets it.
- * - `call`: it is a call to the actor of its first two arguments, and is repeated under its ID.
- * - `fail`: an operator has to look before repeating it.
- */
-export const METHODS = {
-  actors: 'repeat',
-  hasActor: 'repeat',
-  actorState: 'repeat',
-  explainActor: 'repeat',
-  metrics: 'repeat',
-  workflows: 'repeat',
-  consumers: 'repeat',
-  deadLetters: 'repeat',
-  deadLetterGroups: 'repeat',
-  jobs: 'repeat',
-  resume: 'repeat',
-  migrate: 'repeat',
-  erase: 'repeat',
-  verifyArchive: 'repeat',
-  invite: 'repeat',
-
-  createActor: 'call',
-  restartActor: 'call',
-  deleteActor: 'call',
-  importActor: 'call',
-  terminateWorkflow: 'call',
-
-  resetConsumer: 'fail',
-  retryDeadLetters: 'fail',
-  dropDeadLetters: 'fail',
-  runJob: 'fail',
-  withdrawInvite: 'fail',
-  rotateSecret: 'fail',
-  setRole: 'fail',
-  removePeer: 'fail',
-  expel: 'fail',
-  deleteType: 'fail',
-  backup: 'fail',
-  takeOverArchive: 'fail',
-  setArchiveRetention: 'fail',
-  restoreActors: 'fail',
-  rescueRegistry: 'fail',
-  rescueActors: 'fail',
-} as const satisfies Partial<Record<keyof MeshNode, string>>
-export type Method = keyof typeof METHODS
 
 /** Options as plain data. The channel carries their signal and their callback, which `callback` names. */
 export type SentOptions = Omit<CallOptions, 'signal'> & {
@@ -149,7 +98,7 @@ export interface Requests {
   readonly history: [{ readonly target: Referent; readonly given: unknown }, never]
   /** `hasOptions`: they are its last argument. */
   readonly method: [
-    { readonly name: Method; readonly args: readonly unknown[]; readonly hasOptions: boolean },
+    { readonly name: OperationName; readonly args: readonly unknown[]; readonly hasOptions: boolean },
     never,
   ]
   readonly select: [Indexed & { readonly selection: Selection | undefined }, never]

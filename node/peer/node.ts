@@ -1,35 +1,12 @@
 // A running peer, in the process that holds its data directory. Apps reach it through attach/process-node.ts.
 
-import { resolve } from 'node:path'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
-import type { Role } from '../../mesh/registry/roles.ts'
 import type { DeactivateReason } from '../api/actor.ts'
-import type { ArchiveVerified } from '../api/archive.ts'
-import type {
-  ExpelOptions,
-  ExpelOutcome,
-  InviteOptions,
-  InviteStatus,
-  RemoveOutcome,
-  RoleOutcome,
-  RotateOutcome,
-} from '../api/membership.ts'
-import type { PeerMetrics } from '../api/metrics.ts'
-import type {
-  ActorsRescue,
-  BackupOptions,
-  BackupOutcome,
-  MeshNode,
-  NodeStatus,
-  RegistryRescue,
-  VerifyOptions,
-} from '../api/node.ts'
+import type { MeshNode } from '../api/node.ts'
 import type { Identity } from '../net/transport/identity.ts'
 import type { LibP2pNetwork } from '../net/transport/index.ts'
 import type { Authorizer } from '../net/trust/authorizer.ts'
-import { inviteStatuses, makeInvite, withdrawInvite } from '../net/trust/invites.ts'
-import { changeRole, expelPeer, removePeer, rotateSecret } from '../net/trust/members.ts'
 import { handOver } from '../ops/control/hand-over.ts'
 import { LastingGaps } from '../ops/observe/lasting-gaps.ts'
 import { inSentences } from '../ops/observe/link-sentences.ts'
@@ -37,12 +14,12 @@ import type { Metrics } from '../ops/observe/metrics.ts'
 import { missingLinksOf } from '../ops/observe/node-status.ts'
 import { Readiness } from '../ops/observe/readiness.ts'
 import type { Warnings } from '../ops/observe/warnings.ts'
+import { addOperations, OF_REAL_PEER } from '../ops/operations.ts'
 import { realClock } from '../ports/real-world.ts'
 import type { Runtime } from '../runtime.ts'
 import { onBlock } from '../scheduling/blocked-loop.ts'
 import { BaseNode, type BaseParts } from './base-node.ts'
 import type { DataDirectory } from './directory/data-directory.ts'
-import { recoverBoot, rescueMesh } from './giving-up.ts'
 
 export interface NodeParts extends BaseParts {
   readonly directory: DataDirectory
@@ -54,7 +31,6 @@ export interface NodeParts extends BaseParts {
   readonly authorizer: Authorizer
   readonly identity: Identity
   readonly failure: () => Error | undefined
-  readonly processes: () => NodeStatus['processes']
   /** Finishes what is being written, and closes the store. Resolves also if the disk has failed or hangs. */
   readonly closeDisk: () => Promise<void>
 }
@@ -78,6 +54,7 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
   constructor(parts: NodeParts) {
     super(parts)
     this.#parts = parts
+    addOperations(this, OF_REAL_PEER, { ...parts, isEnding: () => this.isEnding })
     this.readiness = new Readiness(
       parts.driver,
       realClock,
@@ -99,55 +76,6 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
   }
   get runtime(): Runtime {
     return this.#parts.runtime
-  }
-  override status(): NodeStatus {
-    const processes = this.#parts.processes()
-    return { ...super.status(), ...(processes && { processes }) }
-  }
-  metrics(): Promise<readonly PeerMetrics[]> {
-    return this.#parts.metrics.all()
-  }
-
-  invite(options?: InviteOptions): Promise<string> {
-    return makeInvite(this.#parts, options)
-  }
-  invites(): readonly InviteStatus[] {
-    return inviteStatuses(this.#parts)
-  }
-  withdrawInvite(invite: string): Promise<void> {
-    return withdrawInvite(this.#parts, invite)
-  }
-  setRole(peer: string, role: Role): Promise<RoleOutcome> {
-    return changeRole(this.#parts, peer, role)
-  }
-
-  rotateSecret(): Promise<RotateOutcome> {
-    return rotateSecret(this.#parts)
-  }
-  removePeer(peer: string): Promise<RemoveOutcome> {
-    return removePeer(this.#parts, peer, () => this.isEnding)
-  }
-  expel(peer: string, options?: ExpelOptions): Promise<ExpelOutcome> {
-    return expelPeer(this.#parts, peer, options)
-  }
-
-  async backup(file: string, options?: BackupOptions): Promise<BackupOutcome> {
-    return this.#parts.runtime.past.backups.write(resolve(file), options)
-  }
-  verifyArchive(options: VerifyOptions = {}): Promise<ArchiveVerified> {
-    return this.#parts.runtime.past.archiver.verify(options.onProgress)
-  }
-  takeOverArchive(): Promise<void> {
-    return this.#parts.runtime.past.archiver.takeOver()
-  }
-  setArchiveRetention(days: number): Promise<void> {
-    return this.#parts.runtime.past.archiver.setRetention(days)
-  }
-  rescueRegistry({ acceptLoss }: { readonly acceptLoss: boolean }): Promise<RegistryRescue> {
-    return rescueMesh(this.#parts.driver, acceptLoss)
-  }
-  rescueActors(target: string, { acceptLoss }: { readonly acceptLoss: boolean }): Promise<ActorsRescue> {
-    return recoverBoot(this.#parts.driver, target, acceptLoss)
   }
 
   #look(): void {

@@ -4,10 +4,12 @@ import { fork } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, openSync, statSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { entryUrl } from '../../node/entries.ts'
+import type { AnswerFrom, SentTo } from '../../node/ops/control/serve.ts'
 import { ControlSocket } from '../../node/ops/control/socket.ts'
 import { ControlError } from '../../node/ops/control/wire.ts'
+import type { BackgroundRoutes } from './routes.ts'
 import { readTestnet, removeTestnet, strangersIn, supervisorLog } from './state.ts'
-import type { BackgroundMethods, BackgroundRoute, BackgroundStatus, UpAnswer, UpRequest } from './wire.ts'
+import type { BackgroundStatus, UpAnswer, UpRequest } from './wire.ts'
 
 /** The supervisor waits 3 s for a peer that does not answer. */
 const ANSWER_MS = 15_000
@@ -99,7 +101,9 @@ export class BackgroundTestnet {
     })
   }
 
-  status = (): Promise<BackgroundStatus> => this.#send('GET /v1/testnet')
+  status = (): Promise<BackgroundStatus> => this.send('GET /v1/testnet', {})
+  start = (peer: number, wipe: boolean) => this.send('POST /v1/start', { peer, wipe }, START_MS)
+  deploy = (peers: number) => this.send('POST /v1/deploy', {}, peers * DEPLOY_MS)
 
   /** True even if the supervisor only answers that it is still starting. */
   async isUp(): Promise<boolean> {
@@ -109,32 +113,10 @@ export class BackgroundTestnet {
     )
   }
 
-  async kill(peer: number): Promise<void> {
-    await this.#send('POST /v1/kill', { peer })
-  }
-  async freeze(peer: number): Promise<void> {
-    await this.#send('POST /v1/freeze', { peer })
-  }
-  async thaw(peer: number): Promise<void> {
-    await this.#send('POST /v1/thaw', { peer })
-  }
-  async start(peer: number, wipe: boolean): Promise<void> {
-    await this.#send('POST /v1/start', { peer, wipe }, START_MS)
-  }
-  deploy(peers: number): Promise<BackgroundMethods['POST /v1/deploy']['response']> {
-    return this.#send('POST /v1/deploy', undefined, peers * DEPLOY_MS)
-  }
-  async cut(from: number, to: number, oneWay: boolean): Promise<void> {
-    await this.#send('POST /v1/cut', { from, to, oneWay })
-  }
-  async heal(): Promise<void> {
-    await this.#send('POST /v1/heal')
-  }
-
   /** Ends the testnet, or removes what is left of one that was killed. Resolves with which of the two it did. */
   async down(): Promise<'ended' | 'removed'> {
     try {
-      await this.#send('POST /v1/down', undefined, DOWN_MS)
+      await this.send('POST /v1/down', {}, DOWN_MS)
       return 'ended'
     } catch (error) {
       const isDead = error instanceof ControlError && error.code === 'NOT_RUNNING'
@@ -144,11 +126,12 @@ export class BackgroundTestnet {
     }
   }
 
-  #send<R extends BackgroundRoute>(
+  /** Sends a request of routes.ts. */
+  send<R extends keyof BackgroundRoutes>(
     route: R,
-    body?: BackgroundMethods[R]['request'],
+    body: SentTo<BackgroundRoutes[R]>,
     waitMs: number = ANSWER_MS,
-  ): Promise<BackgroundMethods[R]['response']> {
-    return this.#socket.send(route, body, waitMs) as Promise<BackgroundMethods[R]['response']>
+  ): Promise<AnswerFrom<BackgroundRoutes[R]>> {
+    return this.#socket.send(route, body, waitMs) as Promise<AnswerFrom<BackgroundRoutes[R]>>
   }
 }

@@ -1,25 +1,18 @@
 // The requests that a testnet in the background answers.
 
-import { flag, integer, object } from '../../checkpoint/shapes.ts'
-import { badInput, bodyOf, RequestError } from '../../node/ops/control/serve.ts'
+import { flag, integer } from '../../checkpoint/shapes.ts'
+import { badInput, RequestError, route } from '../../node/ops/control/serve.ts'
 import type { Testnet } from '../testnet.ts'
 import type { PeerView } from '../view.ts'
 import { peerDir } from './state.ts'
-import type { BackgroundMethods, BackgroundPeer, BackgroundRoute, BackgroundStatus } from './wire.ts'
+import type { BackgroundPeer, BackgroundStatus } from './wire.ts'
 
-type Handlers = {
-  readonly [R in BackgroundRoute]: (
-    body: unknown,
-  ) => BackgroundMethods[R]['response'] | Promise<BackgroundMethods[R]['response']>
-}
+export type BackgroundRoutes = ReturnType<typeof backgroundRoutes>
 
-const number = integer(Number.MIN_SAFE_INTEGER)
-const peer = object<BackgroundMethods['POST /v1/kill']['request']>({ peer: number })
-const start = object<BackgroundMethods['POST /v1/start']['request']>({ peer: number, wipe: flag })
-const cut = object<BackgroundMethods['POST /v1/cut']['request']>({ from: number, to: number, oneWay: flag })
+const peer = integer(Number.MIN_SAFE_INTEGER)
 
 /** `net` refuses while the peers are still starting; `down` ends everything. */
-export function backgroundRoutes(net: () => Testnet, down: () => Promise<void>): Handlers {
+export function backgroundRoutes(net: () => Testnet, down: () => Promise<void>) {
   /** Returns the peer's number if its process is in one of these states, and throws otherwise. */
   const inState = (number: number, ...wanted: readonly string[]): number => {
     const { peers } = net()
@@ -32,41 +25,26 @@ export function backgroundRoutes(net: () => Testnet, down: () => Promise<void>):
     throw new RequestError(409, 'PEER_STATE', `peer ${number} is ${is}, it has to be ${wanted.join(' or ')}`)
   }
   return {
-    'GET /v1/testnet': () => statusOf(net()),
-    'POST /v1/kill': async (body) => {
-      await net().kill(inState(bodyOf(peer, body).peer, 'running', 'frozen'))
-      return {}
-    },
-    'POST /v1/freeze': (body) => {
-      net().freeze(inState(bodyOf(peer, body).peer, 'running'))
-      return {}
-    },
-    'POST /v1/thaw': (body) => {
-      net().thaw(inState(bodyOf(peer, body).peer, 'frozen'))
-      return {}
-    },
-    'POST /v1/start': async (body) => {
-      const { peer: number, wipe } = bodyOf(start, body)
-      await net().start(inState(number, 'stopped'), { wipe })
-      return {}
-    },
-    'POST /v1/deploy': async () => ({ deployed: await net().deploy() }),
-    'POST /v1/cut': (body) => {
-      const { from, to, oneWay } = bodyOf(cut, body)
+    'GET /v1/testnet': route({}, () => statusOf(net())),
+    'POST /v1/kill': route({ peer }, ({ peer }) => net().kill(inState(peer, 'running', 'frozen'))),
+    'POST /v1/freeze': route({ peer }, ({ peer }) => net().freeze(inState(peer, 'running'))),
+    'POST /v1/thaw': route({ peer }, ({ peer }) => net().thaw(inState(peer, 'frozen'))),
+    /** Answers when the peer takes part again. */
+    'POST /v1/start': route({ peer, wipe: flag }, async ({ peer, wipe }) => {
+      await net().start(inState(peer, 'stopped'), { wipe })
+    }),
+    /** Answers when every peer runs the new code. */
+    'POST /v1/deploy': route({}, async () => ({ deployed: await net().deploy() })),
+    /** Nothing gets from `from` to `to` any more, and nothing back, unless `oneWay`. */
+    'POST /v1/cut': route({ from: peer, to: peer, oneWay: flag }, ({ from, to, oneWay }) => {
       for (const number of [from, to]) inState(number, 'running', 'frozen', 'stopped')
       if (from === to) throw badInput(`a peer has no link to itself: name two of them`)
       net().links.set(from, to, { cut: true })
       if (!oneWay) net().links.set(to, from, { cut: true })
-      return {}
-    },
-    'POST /v1/heal': () => {
-      net().links.healAll()
-      return {}
-    },
-    'POST /v1/down': async () => {
-      await down()
-      return {}
-    },
+    }),
+    'POST /v1/heal': route({}, () => net().links.healAll()),
+    /** Answers when every process has ended and every file is removed. */
+    'POST /v1/down': route({}, down),
   }
 }
 

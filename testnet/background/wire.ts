@@ -1,6 +1,5 @@
-// The requests to a testnet in the background, and their answers: routes on a local socket.
+// What a testnet in the background is started with, and what it says about itself.
 
-import type { DeployStep } from '../deploy.ts'
 import type { FrontOptions } from '../front.ts'
 
 export interface BackgroundPeer {
@@ -29,33 +28,6 @@ export interface BackgroundStatus {
   /** Directions in which nothing gets through. */
   readonly cuts: readonly { readonly from: number; readonly to: number }[]
 }
-
-export interface BackgroundMethods {
-  'GET /v1/testnet': { readonly request: undefined; readonly response: BackgroundStatus }
-  'POST /v1/kill': { readonly request: { readonly peer: number }; readonly response: EmptyAnswer }
-  'POST /v1/freeze': { readonly request: { readonly peer: number }; readonly response: EmptyAnswer }
-  'POST /v1/thaw': { readonly request: { readonly peer: number }; readonly response: EmptyAnswer }
-  /** Answers when the peer takes part again. */
-  'POST /v1/start': {
-    readonly request: { readonly peer: number; readonly wipe: boolean }
-    readonly response: EmptyAnswer
-  }
-  /** Answers when every peer runs the new code. */
-  'POST /v1/deploy': {
-    readonly request: undefined
-    readonly response: { readonly deployed: readonly DeployStep[] }
-  }
-  /** Nothing gets from `from` to `to` any more, and nothing back, unless `oneWay`. */
-  'POST /v1/cut': {
-    readonly request: { readonly from: number; readonly to: number; readonly oneWay: boolean }
-    readonly response: EmptyAnswer
-  }
-  'POST /v1/heal': { readonly request: undefined; readonly response: EmptyAnswer }
-  /** Answers when every process has ended and every file is removed. */
-  'POST /v1/down': { readonly request: undefined; readonly response: EmptyAnswer }
-}
-export type EmptyAnswer = Readonly<Record<string, never>>
-export type BackgroundRoute = keyof BackgroundMethods
 
 /** The one message over IPC to a new supervisor. */
 export interface UpRequest {

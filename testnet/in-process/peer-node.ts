@@ -19,6 +19,7 @@ import { meshWarnings } from '../../node/ops/observe/mesh-warnings.ts'
 import { classWarnings } from '../../node/ops/observe/migration-warnings.ts'
 import { actorStatusOf, peerRef } from '../../node/ops/observe/node-status.ts'
 import type { LogLine } from '../../node/ops/observe/printable.ts'
+import { OF_REAL_PEER } from '../../node/ops/operations.ts'
 import { BaseNode } from '../../node/peer/base-node.ts'
 import { NodeEventSource } from '../../node/peer/node-events.ts'
 import { Runtime, type RuntimeInit } from '../../node/runtime.ts'
@@ -158,6 +159,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       },
       actorView: new ActorView({ driver, runtime, clock: time.clock }),
     })
+    for (const name of Object.keys(OF_REAL_PEER)) Reflect.set(this, name, missing(name))
     this.peer = peer
     this.runtime = runtime
     this.events = events
@@ -212,21 +214,6 @@ export class PeerNode extends BaseNode implements MeshNode {
       consumers.isBusy
     )
   }
-
-  readonly metrics = missing('metrics')
-  readonly invite = missing('invite')
-  readonly invites = (): readonly never[] => []
-  readonly withdrawInvite = missing('withdrawInvite')
-  readonly rotateSecret = missing('rotateSecret')
-  readonly setRole = missing('setRole')
-  readonly removePeer = missing('removePeer')
-  readonly expel = missing('expel')
-  readonly backup = missing('backup')
-  readonly verifyArchive = missing('verifyArchive')
-  readonly takeOverArchive = missing('takeOverArchive')
-  readonly setArchiveRetention = missing('setArchiveRetention')
-  readonly rescueRegistry = missing('rescueRegistry')
-  readonly rescueActors = missing('rescueActors')
 
   crash(): void {
     this.#stop()

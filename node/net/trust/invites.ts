@@ -64,7 +64,7 @@ export async function makeInvite(parts: TrustParts, options: InviteOptions = {})
   })
 }
 
-export function inviteStatuses({ driver }: TrustParts): readonly InviteStatus[] {
+export function inviteStatuses({ driver }: Pick<TrustParts, 'driver'>): readonly InviteStatus[] {
   const refOf = refsOf(driver)
   return (driver.registry?.access.invites ?? []).map((invite) => {
     const { id, role, by, uses, usedBy, endsAt } = invite

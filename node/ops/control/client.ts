@@ -1,25 +1,40 @@
 // Requests to a running node over its control socket. Errors are ControlErrors with the node's code.
 
 import type { ArchiveVerified, Progress } from '../../api/archive.ts'
-import type { KvChange } from '../../api/kv.ts'
-import type { RunningRows } from '../../modules/release-check/rows.ts'
-import { type AnswerOf, OPERATIONS, type RequestOf, type Route } from './routes.ts'
+import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
+import { NO_LIMIT_MS } from '../../ports/timing.ts'
+import type { AnswerOf, RequestOf, Route } from './routes.ts'
 import { ControlSocket } from './socket.ts'
-import {
-  CHANGES_ROUTE,
-  type ChangesRequest,
-  errorFromWire,
-  KV_WATCH_ROUTE,
-  type KvWatchRequest,
-  ROWS_ROUTE,
-  type RowsRequest,
-  VERIFY_ROUTE,
-  type VerifyLine,
-  type WatchLine,
-} from './wire.ts'
+import { errorFromWire, type WatchLine } from './wire.ts'
 
 /** Longer than a usual failover. */
 const SLOW_MS = 3000
+/** A healthy node answers from memory. If it takes longer, it is stopped, or its machine is overloaded. */
+const ANSWER_MS = 10_000
+/** The node's own deadline fires first and says more. */
+const afterCall = (timeoutMs = DEFAULT_TIMEOUT_MS): number => Math.min(timeoutMs + 5_000, NO_LIMIT_MS)
+/** Every replica has time to answer, and then every boot is recovered. */
+const GIVE_UP_MS = 90_000
+/** Enough for a hundred gigabytes. */
+const COPY_MS = 6 * 3600_000
+
+/** A command waits `ANSWER_MS` for a GET, and for a POST as long as for a call. These are the exceptions. */
+const WAIT_MS: Partial<Record<Route, number>> = {
+  'POST /v1/trials': ANSWER_MS,
+  'POST /v1/restore-progress': ANSWER_MS,
+  'POST /v1/import': 2 * afterCall(), // a look-up, and then an admin call
+  'POST /v1/leave': 60_000, // the hand-over of actors waits for other peers
+  'POST /v1/role': GIVE_UP_MS,
+  'POST /v1/expel': GIVE_UP_MS,
+  'POST /v1/archive/take-over': GIVE_UP_MS,
+  'POST /v1/archive/retention': GIVE_UP_MS,
+  'POST /v1/rescue-registry': GIVE_UP_MS,
+  'POST /v1/rescue-actors': GIVE_UP_MS,
+  'POST /v1/remove': COPY_MS,
+  'POST /v1/erase': COPY_MS,
+  'POST /v1/backup': COPY_MS,
+  'POST /v1/restore-actors': COPY_MS,
+}
 
 export class ControlClient {
   readonly #socket: ControlSocket
@@ -34,59 +49,44 @@ export class ControlClient {
     })
   }
 
-  /** Sends a request of routes.ts, and waits as long as that says. The body may be left out if no field is required. */
+  /** Sends a request of routes.ts. The body may be left out if no field is required. */
   send<R extends Route>(
     route: R,
     ...[body]: Record<never, never> extends RequestOf<R> ? [RequestOf<R>?] : [RequestOf<R>]
   ): Promise<AnswerOf<R>> {
-    const timer = route.startsWith('POST') ? setTimeout(this.#onSlow, SLOW_MS) : undefined
+    const isPost = route.startsWith('POST')
+    const timer = isPost ? setTimeout(this.#onSlow, SLOW_MS) : undefined
+    const call = route === 'POST /v1/call' ? (body as RequestOf<'POST /v1/call'>) : undefined
+    const waitMs = WAIT_MS[route] ?? (isPost ? afterCall(call?.timeoutMs) : ANSWER_MS)
     // A call without a time-out may compute for hours, so only a silent node ends the wait.
-    const mayRunLong =
-      route === 'POST /v1/call' && (body as RequestOf<'POST /v1/call'>).timeoutMs === undefined
-    const probe = mayRunLong ? () => this.send('GET /v1/members') : undefined
-    const answer = this.#socket.send(route, body, OPERATIONS[route].waitMs(body ?? {}), probe)
+    const probe = call && call.timeoutMs === undefined ? () => this.send('GET /v1/members') : undefined
+    const answer = this.#socket.send(route, body, waitMs, probe)
     return answer.finally(() => clearTimeout(timer)) as Promise<AnswerOf<R>>
-  }
-
-  /** Resolves when the signal is aborted. Rejects with the error that ended the watch, or `NO_ANSWER` if the node is gone. */
-  kvWatch(watched: KvWatchRequest, onChange: (change: KvChange) => void, signal: AbortSignal): Promise<void> {
-    return this.#follow(KV_WATCH_ROUTE, watched, onChange, signal)
-  }
-
-  /** The same for a change feed, which may also end by itself. The node waits for a slow `onChange`. */
-  changes(
-    asked: ChangesRequest,
-    onChange: (change: unknown) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    return this.#follow(CHANGES_ROUTE, asked, onChange, signal)
-  }
-
-  /** Resolves after the last line. */
-  rows(asked: RowsRequest, onLine: (line: RunningRows) => void): Promise<void> {
-    return this.#follow(ROWS_ROUTE, asked, onLine, new AbortController().signal)
   }
 
   /** Has no time limit. */
   async verifyArchive(onProgress: (progress: Progress) => void): Promise<ArchiveVerified> {
     let verified: ArchiveVerified | undefined
-    const heard = (line: VerifyLine): void => {
+    await this.follow('POST /v1/archive/verify', {}, (line) => {
       if ('doneBytes' in line) onProgress(line)
       else verified = line
-    }
-    await this.#follow(VERIFY_ROUTE, {}, heard, new AbortController().signal)
+    })
     return verified!
   }
 
-  #follow<Change>(
-    route: string,
-    body: object,
-    onChange: (change: Change) => unknown,
-    signal: AbortSignal,
+  /**
+   * Follows a stream, without a time limit. The node waits for a slow `onChange`. Resolves after the last line, or when the
+   * signal is aborted. Rejects with the error that ended the stream, or `NO_ANSWER` if the node is gone.
+   */
+  follow<R extends Route>(
+    route: R,
+    body: RequestOf<R>,
+    onChange: (change: AnswerOf<R> extends WatchLine<infer Change> ? Change : never) => unknown,
+    signal = new AbortController().signal,
   ): Promise<void> {
     const whole = new AbortController()
     const heard = (line: unknown): unknown => {
-      const { change, done, error } = line as WatchLine<Change>
+      const { change, done, error } = line as WatchLine<never>
       if (error !== undefined) throw errorFromWire({ error })
       if (done) whole.abort()
       return change === undefined ? undefined : onChange(change)

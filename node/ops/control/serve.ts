@@ -13,7 +13,7 @@ import { chmodSync, renameSync } from 'node:fs'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { resolve } from 'node:path'
 import type { Duplex } from 'node:stream'
-import { type Reader, WrongShape } from '../../../checkpoint/shapes.ts'
+import { WrongShape } from '../../../checkpoint/shapes.ts'
 import { createPeerServer } from '../../net/http/http-turns.ts'
 import {
   connectTo,
@@ -25,7 +25,16 @@ import {
   writeLocation,
 } from './location.ts'
 import { demandPassword, newPipe, usesPipes } from './pipe.ts'
-import { errorToWire, MAX_BODY_BYTES, UPGRADE_PROTOCOL, upgraded } from './wire.ts'
+import {
+  type BodyOf,
+  errorToWire,
+  type FieldReaders,
+  fields,
+  MAX_BODY_BYTES,
+  UPGRADE_PROTOCOL,
+  upgraded,
+  type WatchLine,
+} from './wire.ts'
 
 /** How long a silent stranger on the pipe of a dead server delays the next one. */
 const PROBE_MS = 2000
@@ -48,16 +57,61 @@ export class RequestError extends Error {
 export const badInput = (message: string): RequestError => new RequestError(400, 'BAD_INPUT', message)
 
 /** Reads the body of a request. Throws BAD_INPUT, which names the wrong field. */
-export function bodyOf<Body>(read: Reader<Body>, body: unknown): Body {
+export function readOrRefuse<Body>(read: (body: unknown) => Body, body: unknown): Body {
   try {
-    return read(body)
+    return read(body ?? {})
   } catch (error) {
     throw error instanceof WrongShape ? badInput(`a wrong request: ${error.message}`) : error
   }
 }
 
-/** The handlers, by `<METHOD> <path>`. A handler that begins the response itself must also end it. */
-export type Routes = Readonly<Record<string, (body: unknown, response: ServerResponse) => unknown>>
+/** Its result is the body of the answer, or `{}` if it has none. A handler that begins the response itself must also end it. */
+export interface RouteHandler<Sent = unknown, Answer = unknown> {
+  (body: unknown, response: ServerResponse): unknown
+  /** Never set. A client takes its types from here. */
+  readonly types?: { readonly sent: Sent; readonly answer: Answer }
+}
+export type SentTo<Handler extends RouteHandler> = NonNullable<Handler['types']>['sent']
+export type AnswerFrom<Handler extends RouteHandler> = NonNullable<Handler['types']>['answer']
+
+/** The handlers, by `<METHOD> <path>`. */
+export type Routes = Readonly<Record<string, RouteHandler>>
+
+/** `handle` gets only these fields of the body, once they have passed their readers. */
+export const route =
+  <R extends FieldReaders, Answer>(
+    readers: R,
+    handle: (body: BodyOf<R>) => Answer,
+  ): RouteHandler<BodyOf<R, undefined>, Awaited<Answer>> =>
+  (body) =>
+    handle(readOrRefuse(fields(readers), body))
+
+/** The same for an answer that is a line of JSON for each item, until the items end or the client hangs up. */
+export const stream =
+  <R extends FieldReaders, Item, Line = Item>(
+    readers: R,
+    begin: (body: BodyOf<R>, signal: AbortSignal) => AsyncIterable<Item>,
+    toJson?: (item: Item) => Line,
+  ): RouteHandler<BodyOf<R, undefined>, WatchLine<Line>> =>
+  async (body, response) => {
+    const gone = new AbortController()
+    response.once('close', () => gone.abort())
+    const send = (line: WatchLine<unknown>): boolean => response.write(`${JSON.stringify(line)}\n`)
+    const items = begin(readOrRefuse(fields(readers), body), gone.signal)
+    response.writeHead(200, { 'content-type': 'application/x-ndjson', connection: 'close' })
+    response.flushHeaders()
+    try {
+      for await (const item of items) {
+        if (!send({ change: toJson ? toJson(item) : item }))
+          await once(response, 'drain', { signal: gone.signal })
+        if (gone.signal.aborted) return
+      }
+      send({ done: true })
+    } catch (error) {
+      if (!gone.signal.aborted) send({ error: errorToWire(error) })
+    }
+    response.end()
+  }
 
 /**
  * Serves the socket of a directory. `inUse`: the error if another server already answers on it. `upgrade` gets the
@@ -184,7 +238,7 @@ async function respond(table: Routes, request: IncomingMessage, response: Server
   if (response.destroyed) return
   // One request per connection: an open connection would delay the end of a leaving process.
   response.writeHead(status, { 'content-type': 'application/json', connection: 'close' })
-  response.end(JSON.stringify(answer))
+  response.end(JSON.stringify(answer ?? {}))
 }
 
 async function readBody(request: IncomingMessage): Promise<unknown> {

@@ -1,49 +1,42 @@
-// What client and server of the control socket share besides the table of routes.ts: the watch, whose answer has no end,
-// and errors. These carry their stable code, so that the command line can choose its exit code and say what to do.
+// What clients and servers of a local socket share: the readers of requests, and errors. An error carries its stable code, so
+// that the command line can choose its exit code and say what to do.
 
 import type { Duplex } from 'node:stream'
-import type { ArchiveVerified, Progress } from '../../api/archive.ts'
+import { type Fields, object, type Reader, text, where } from '../../../checkpoint/shapes.ts'
 import { toReadable } from './readable.ts'
 
 /** Limits a call's arguments and result. Larger values belong in an app, not on a command line. */
 export const MAX_BODY_BYTES = 16 * 1024 * 1024
 
-/** For `{ type, name }`. Each line of its answer is `{ change: <record> }`, or the last one `{ error }`. */
-export const ACTOR_WATCH_ROUTE = 'POST /v1/watch'
+export type FieldReaders = Readonly<Record<string, (value: unknown) => unknown>>
+type OptionalIn<R extends FieldReaders> = {
+  [K in keyof R]: R[K] extends { readonly isOptional: true } ? K : never
+}[keyof R]
+/** The body that these readers accept. `Absent`: what else an optional field may be. */
+export type BodyOf<R extends FieldReaders, Absent = never> = {
+  readonly [K in Exclude<keyof R, OptionalIn<R>>]: ReturnType<R[K]>
+} & { readonly [K in OptionalIn<R>]?: Exclude<ReturnType<R[K]>, undefined> | Absent }
 
-/** Each line of its answer is `{ change }`, with a state in tagged JSON. The last one is `{ done: true }` or `{ error }`. */
-export const CHANGES_ROUTE = 'POST /v1/changes'
+/** Takes a value from the body of a request, or throws WrongShape. `sent` is never set: it tells a client's compiler what to send. */
+export type BodyReader<Sent, Value> = ((body: unknown) => Value) & { readonly sent?: Sent }
 
-export interface ChangesRequest {
-  readonly type: string
-  readonly after?: string | undefined
-  readonly follow: boolean
+/** Reads these fields as one object, and drops all others. */
+export const fields = <R extends FieldReaders>(readers: R): BodyReader<BodyOf<R, undefined>, BodyOf<R>> =>
+  object(readers as unknown as Fields<BodyOf<R>>)
+
+/** Reads the value of one field. */
+export function field<Name extends string, Value>(
+  name: Name,
+  read: Reader<Value>,
+): BodyReader<Record<Name, Value>, Value> {
+  const readBody = object<Record<string, unknown>>({ [name]: read } as never)
+  return (body) => readBody(body)[name] as Value
 }
 
-/** The same with the digests of the index rows that the node makes of the states in a backup, for `mesh check`. */
-export const ROWS_ROUTE = 'POST /v1/rows'
+export const filled = text(Number.POSITIVE_INFINITY, 1)
+export const positive = where<number>((value) => typeof value === 'number' && value > 0, 'a positive number')
 
-export interface RowsRequest {
-  /** An absolute path on the node's machine. */
-  readonly file: string
-  /** That of the file, if it has one. */
-  readonly key?: string | undefined
-  readonly types: readonly string[]
-}
-
-/** Its lines are those of a watch, because it can take hours: the progress again and again, and then the result. */
-export const VERIFY_ROUTE = 'POST /v1/archive/verify'
-
-export type VerifyLine = Progress | ArchiveVerified
-
-export const KV_WATCH_ROUTE = 'POST /v1/kv/watch'
-
-/** The request of a watch. */
-export type KvWatchRequest = ({ readonly key: string } | { readonly prefix: string }) & {
-  readonly after?: number
-}
-
-/** One line of the answer to a watch. */
+/** One line of the answer to a stream. The last one has `done` or `error`. */
 export interface WatchLine<Change> {
   readonly change?: Change
   readonly done?: true
@@ -68,19 +61,19 @@ export interface WireError {
 /** Depth of the chain of causes. Errors of actors are limited earlier. */
 const MAX_CAUSES = 16
 
-const text = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined)
+const textIn = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined)
 
 export function errorToWire(error: unknown, depth = 0): WireError {
   const fields = (typeof error === 'object' && error !== null ? error : {}) as Record<string, unknown>
-  const className = text(fields['className'])
-  const executed = text(fields['executed'])
-  const stack = text(fields['remoteStack']) ?? text(fields['stack'])
+  const className = textIn(fields['className'])
+  const executed = textIn(fields['executed'])
+  const stack = textIn(fields['remoteStack']) ?? textIn(fields['stack'])
   const data = toReadable(fields['data'])
-  const actor = text(fields['actor'])
+  const actor = textIn(fields['actor'])
   const { cause, errors } = depth < MAX_CAUSES ? fields : {}
   return {
-    code: text(fields['code']) ?? 'INTERNAL',
-    message: text(fields['message']) ?? String(error),
+    code: textIn(fields['code']) ?? 'INTERNAL',
+    message: textIn(fields['message']) ?? String(error),
     ...(className !== undefined && { className }),
     ...(executed !== undefined && { executed }),
     ...(stack !== undefined && { stack }),

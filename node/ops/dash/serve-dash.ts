@@ -18,7 +18,7 @@ import { PACKAGE_ROOT } from '../../entries.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
 import type { Route } from '../control/routes.ts'
 import { ControlSocket } from '../control/socket.ts'
-import { ACTOR_WATCH_ROUTE, ControlError, MAX_BODY_BYTES } from '../control/wire.ts'
+import { ControlError, MAX_BODY_BYTES } from '../control/wire.ts'
 
 export interface DashOptions {
   /** The data directory of the node, which must serve its control socket. */
@@ -74,6 +74,7 @@ const READS: ReadonlySet<string> = new Set<Route>([
   'POST /v1/workflows',
   'POST /v1/consumers',
 ])
+const ACTOR_WATCH_ROUTE: Route = 'POST /v1/watch'
 /** What changes something, and is logged. */
 const CHANGES: ReadonlySet<string> = new Set<Route>([
   'POST /v1/call',

@@ -8,10 +8,8 @@ import { join } from 'node:path'
 import { TransportError } from '../../../node/net/transport/errors.ts'
 import { decodeInvite, encodeInvite } from '../../../node/net/transport/invite.ts'
 import { socketIn } from '../../../node/ops/control/location.ts'
-import { ROUTES } from '../../../node/ops/control/routes.ts'
 import { fakeKv } from '../../../node/ops/control/test-support/fake-kv.ts'
 import { FakeNode, startControlServer } from '../../../node/ops/control/test-support/fake-node.ts'
-import { KV_WATCH_ROUTE } from '../../../node/ops/control/wire.ts'
 import * as envelopes from '../envelopes.ts'
 import { type Targets, target } from '../target.ts'
 
@@ -35,11 +33,10 @@ const routes = [
   ...[
     'call create stop kill delete history state explain restore rescue recover backup restore-actors',
     'invite withdraw rotate expel role',
+    'kv/get kv/put kv/swap kv/delete kv/keys kv/watch',
   ]
     .flatMap((names) => names.split(' '))
     .map((name) => `POST /v1/${name}`),
-  ...Object.keys(ROUTES).filter((route) => route.includes('/kv/')),
-  KV_WATCH_ROUTE,
 ]
 
 /** Resolves with all that the socket answers. */

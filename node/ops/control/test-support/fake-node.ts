@@ -28,8 +28,8 @@ import type { RestoreActorsOptions, RestoredActors } from '../../../api/restorin
 import type { ActorStatus, GroupStatus } from '../../../api/status.ts'
 import type { WorkflowPage } from '../../../api/workflow-types.ts'
 import { groupLetters } from '../../../kernel/admin/letter-groups.ts'
+import { controlRoutes } from '../routes.ts'
 import { serveNode } from '../serve.ts'
-import { controlRoutes } from '../server.ts'
 import { fakeKv } from './fake-kv.ts'
 
 export const FAKE_STATUS: NodeStatus = {
@@ -370,5 +370,5 @@ function notFaked(): never {
 }
 
 /** Serves the control socket of a node that has no holder to do that. */
-export const startControlServer = (...given: Parameters<typeof controlRoutes>) =>
-  serveNode(given[0].dataDir, controlRoutes(...given))
+export const startControlServer = (node: FakeNode, actors?: string) =>
+  serveNode(node.dataDir, controlRoutes(node, actors, notFaked))

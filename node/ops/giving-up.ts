@@ -13,8 +13,8 @@ import type { MeshDriver } from '../driver/driver.ts'
 import { Fenced } from '../driver/mesh-handle.ts'
 import { missingRegistryReplicas } from '../driver/presence.ts'
 import { checkHost } from '../driver/rights.ts'
-import { peerRef } from '../ops/observe/node-status.ts'
 import { until } from '../ports/real-world.ts'
+import { peerRef } from './observe/node-status.ts'
 
 /**
  * Without a majority, a recovery first gives every replica time to answer. After this long, the result is left to

@@ -1,0 +1,315 @@
+// The operations of a node, each declared once (ADR 0099). A new method of `MeshNode` needs one entry here:
+//
+//     runJob: {
+//       kind: 'once',                                              what an attached process does if the holder ends
+//       run: ({ runtime }, name) => runtime.jobs.run(name),        the method itself
+//       route: ['POST /v1/jobs/run', field('name', filled)],       optional: offers it on the control socket
+//     },
+//
+// From these entries come the methods of a peer (peer/base-node.ts), of an attached process (attach/process-node.ts) and of a
+// test mesh, and the routes of the control socket (control/routes.ts). Commands import only the types, to start quickly.
+
+import { isAbsolute, resolve } from 'node:path'
+import { anything, flag, list, number, optional } from '../../checkpoint/shapes.ts'
+import { migrationsIn } from '../../mesh/registry/migrations.ts'
+import type { ActorClass } from '../api/actor.ts'
+import type { MeshNode, NodeStatus } from '../api/node.ts'
+import { checkNames } from '../api/option-names.ts'
+import type { RestoreActorsOptions } from '../api/restoring.ts'
+import { role } from '../driver/registry-shapes.ts'
+import { deleteType } from '../kernel/admin/lifecycle.ts'
+import { resumeMesh } from '../kernel/task-queue/pause.ts'
+import { refuseReserved } from '../kernel/type/reserved.ts'
+import { checkedAddress } from '../modules/past/archive/archive-reader.ts'
+import type { TrustParts } from '../net/trust/commands.ts'
+import { inviteStatuses, makeInvite, withdrawInvite } from '../net/trust/invites.ts'
+import { changeRole, expelPeer, removePeer, rotateSecret } from '../net/trust/members.ts'
+import { field, fields, filled, positive } from './control/wire.ts'
+import { recoverBoot, rescueMesh } from './giving-up.ts'
+import { actorPage } from './observe/actor-pages.ts'
+import type { ActorView } from './observe/actor-view.ts'
+import type { CopyProgress } from './observe/copy-progress.ts'
+import type { Metrics } from './observe/metrics.ts'
+import { groupStatuses, memberStatuses, nodeStatus, type StatusParts } from './observe/node-status.ts'
+
+/** The other methods take functions or return live objects, so each kind of node has its own code for them. */
+export type OperationName = Exclude<
+  keyof MeshNode & string,
+  | 'peerId'
+  | 'name'
+  | 'dataDir'
+  | 'dashboard'
+  | 'closed'
+  | 'services'
+  | 'actor'
+  | 'call'
+  | 'transaction'
+  | 'kv'
+  | 'index'
+  | 'states'
+  | 'changes'
+  | 'on'
+  | 'leave'
+>
+
+/**
+ * How a process that is attached to a data directory gets the answer, and what it does if the holder ends before answering.
+ *
+ * - `view`: the method is synchronous. The holder sends its answer in advance, every second.
+ * - `read`: the next holder is asked.
+ * - `repeatable`: likewise, because a second time does no harm.
+ * - `call`: it calls the actor that its first two arguments name, and is repeated under the ID of that call.
+ * - `once`: it fails, because an operator has to look before repeating it.
+ */
+type OperationKind = 'view' | 'read' | 'repeatable' | 'call' | 'once'
+
+interface Operation<Parts, Args extends unknown[], Result> {
+  readonly kind: Result extends Promise<unknown> ? Exclude<OperationKind, 'view'> : 'view'
+  readonly run: (parts: Parts, ...args: Args) => Result
+  /** The request on the control socket, and for each argument the reader that takes it from the body. */
+  readonly route?: readonly [`${'GET' | 'POST'} /v1/${string}`, ...ArgumentReaders<Args>]
+  /** Rewrites arguments that mean something only in the caller's process, such as a relative path. Nothing is validated yet. */
+  readonly forHolder?: (args: Args, nameOf: <Type>(type: Type) => Type | string) => unknown[]
+}
+
+type ArgumentReaders<Args extends unknown[]> = { [At in keyof Args]: (body: unknown) => Args[At] }
+
+type Table<Parts> = {
+  readonly [Name in OperationName]: Operation<Parts, Parameters<MeshNode[Name]>, ReturnType<MeshNode[Name]>>
+}
+
+export interface AnyPeerParts extends StatusParts {
+  readonly actorView: ActorView
+  readonly copyProgress: CopyProgress
+  readonly processes?: (() => NodeStatus['processes']) | undefined
+}
+
+export interface RealPeerParts extends TrustParts, Pick<StatusParts, 'runtime'> {
+  readonly metrics: Metrics
+  readonly isEnding: () => boolean
+}
+
+const type = field('type', filled)
+const name = field('name', filled)
+const peer = field('peer', filled)
+const id = field('id', filled)
+const ids = field('ids', list(positive))
+const force = fields({ force: optional(flag) })
+const acceptLoss = fields({ acceptLoss: flag })
+const page = { after: optional(filled), limit: optional(positive) }
+
+/** These need neither files nor sockets, so a test mesh has them too. */
+export const OF_ANY_PEER = {
+  status: {
+    kind: 'view',
+    run: (parts) => {
+      const processes = parts.processes?.()
+      return { ...nodeStatus(parts, parts.copyProgress.status), ...(processes && { processes }) }
+    },
+    route: ['GET /v1/status'],
+  },
+  members: { kind: 'view', run: ({ driver }) => memberStatuses(driver), route: ['GET /v1/members'] },
+  groups: {
+    kind: 'view',
+    run: ({ driver, runtime }) => groupStatuses(driver, runtime),
+    route: ['GET /v1/groups'],
+  },
+  reports: { kind: 'view', run: ({ driver }) => driver.registry?.reports ?? [], route: ['GET /v1/reports'] },
+  invites: { kind: 'view', run: inviteStatuses, route: ['GET /v1/invites'] },
+  migrations: {
+    kind: 'view',
+    run: ({ driver: { registry } }) => (registry ? migrationsIn(registry) : []),
+    route: ['GET /v1/migrations'],
+  },
+
+  actors: {
+    kind: 'read',
+    run: ({ driver, runtime }, query = {}) => actorPage(driver, runtime, query),
+    forHolder: ([query], nameOf) => [query && { ...query, type: nameOf(query.type) }],
+  },
+  hasActor: { kind: 'read', run: ({ runtime }, type, name) => runtime.has(type, name) },
+  actorState: {
+    kind: 'read',
+    run: ({ actorView, runtime }, type, name, options) =>
+      actorView.state(runtime.nameOf(type), name, options),
+  },
+  explainActor: {
+    kind: 'read',
+    run: ({ actorView, runtime }, type, name) => actorView.explain(runtime.nameOf(type), name),
+    route: ['POST /v1/explain', type, name],
+  },
+  createActor: {
+    kind: 'call',
+    run: ({ runtime }, type, name, options) => runtime.create(type, name, options),
+    route: ['POST /v1/create', type, name, fields({ init: list(anything) })],
+  },
+  importActor: {
+    kind: 'call',
+    run: ({ runtime }, type, actor, options = {}) => runtime.import(type, actor, options),
+  },
+  restartActor: {
+    kind: 'call',
+    run: ({ runtime }, type, name, options = {}) => {
+      checkNames(options, { force: true }, 'options')
+      return runtime.restart(type, name, options)
+    },
+    route: ['POST /v1/restart', type, name, force],
+  },
+  deleteActor: {
+    kind: 'call',
+    run: ({ runtime }, type, name, options) => runtime.deleteActor(type, name, options),
+    route: ['POST /v1/delete', type, name, fields({ force: optional(flag), keepName: optional(flag) })],
+  },
+  deleteType: {
+    kind: 'once',
+    run: (parts, type) => deleteType(parts.driver, parts.runtime.deadLetters, appTypeName(parts, type)),
+    route: ['POST /v1/delete-type', type],
+  },
+  restoreActors: {
+    kind: 'once',
+    run: ({ runtime }, type, options) => runtime.past.backups.restoreActors(runtime.typeName(type), options),
+    forHolder: ([type, options]) => [type, options && withAbsoluteSource(options)],
+  },
+  migrate: {
+    kind: 'repeatable',
+    run: (parts, type, options = {}) =>
+      parts.runtime.queries.migrator.finish(appTypeName(parts, type), options),
+  },
+  erase: {
+    kind: 'repeatable',
+    run: ({ runtime }, options) => runtime.eraser.erase(options),
+    route: ['POST /v1/erase', fields({ check: optional(flag), all: optional(flag) })],
+  },
+
+  deadLetters: { kind: 'read', run: ({ runtime }, query) => runtime.deadLetters.list(query) },
+  deadLetterGroups: {
+    kind: 'read',
+    run: ({ runtime }, query) => runtime.deadLetters.groups(query),
+    route: ['POST /v1/dead-letters/groups', fields({ actor: optional(filled) })],
+  },
+  retryDeadLetters: {
+    kind: 'once',
+    run: ({ runtime }, ids, options) => runtime.deadLetters.end('retry', ids, options),
+    route: ['POST /v1/dead-letters/retry', ids, force],
+  },
+  dropDeadLetters: {
+    kind: 'once',
+    run: ({ runtime }, ids) => runtime.deadLetters.end('drop', ids),
+    route: ['POST /v1/dead-letters/drop', ids],
+  },
+  workflows: {
+    kind: 'read',
+    run: ({ runtime }, query) => runtime.workflows.open.page(query),
+    route: ['POST /v1/workflows', fields({ type: optional(filled), method: optional(filled), ...page })],
+  },
+  terminateWorkflow: {
+    kind: 'call',
+    run: ({ runtime }, type, name, id) => runtime.workflows.terminate(type, name, id),
+    route: ['POST /v1/terminate', type, name, id],
+  },
+  consumers: { kind: 'read', run: ({ runtime }) => runtime.consumers.list(), route: ['POST /v1/consumers'] },
+  resetConsumer: {
+    kind: 'once',
+    run: ({ runtime }, name) => runtime.consumers.reset(name),
+    route: ['POST /v1/consumers/reset', name],
+  },
+  jobs: { kind: 'read', run: ({ runtime }) => runtime.jobs.list(), route: ['POST /v1/jobs'] },
+  runJob: {
+    kind: 'once',
+    run: ({ runtime }, name) => runtime.jobs.run(name),
+    route: ['POST /v1/jobs/run', name],
+  },
+  resume: { kind: 'repeatable', run: ({ driver }) => resumeMesh(driver), route: ['POST /v1/resume'] },
+} as const satisfies Partial<Table<AnyPeerParts>>
+
+/** A test mesh rejects these. */
+export const OF_REAL_PEER = {
+  metrics: { kind: 'read', run: ({ metrics }) => metrics.all(), route: ['GET /v1/metrics'] },
+
+  invite: { kind: 'repeatable', run: makeInvite },
+  withdrawInvite: { kind: 'once', run: withdrawInvite, route: ['POST /v1/withdraw', id] },
+  rotateSecret: { kind: 'once', run: rotateSecret, route: ['POST /v1/rotate'] },
+  setRole: { kind: 'once', run: changeRole, route: ['POST /v1/role', peer, field('role', role)] },
+  removePeer: {
+    kind: 'once',
+    run: (parts, peer) => removePeer(parts, peer, parts.isEnding),
+    route: ['POST /v1/remove', peer],
+  },
+  expel: { kind: 'once', run: expelPeer, route: ['POST /v1/expel', peer, force] },
+  rescueRegistry: {
+    kind: 'once',
+    run: ({ driver }, { acceptLoss }) => rescueMesh(driver, acceptLoss),
+    route: ['POST /v1/rescue-registry', acceptLoss],
+  },
+  rescueActors: {
+    kind: 'once',
+    run: ({ driver }, target, { acceptLoss }) => recoverBoot(driver, target, acceptLoss),
+    route: ['POST /v1/rescue-actors', field('target', filled), acceptLoss],
+  },
+
+  backup: {
+    kind: 'once',
+    run: ({ runtime }, file, options) => runtime.past.backups.write(resolve(file), options),
+    route: ['POST /v1/backup', field('file', filled), fields({ key: optional(filled) })],
+    forHolder: ([file, ...options]) => [resolve(file), ...options],
+  },
+  verifyArchive: {
+    kind: 'read',
+    run: ({ runtime }, options = {}) => runtime.past.archiver.verify(options.onProgress),
+  },
+  takeOverArchive: {
+    kind: 'once',
+    run: ({ runtime }) => runtime.past.archiver.takeOver(),
+    route: ['POST /v1/archive/take-over'],
+  },
+  setArchiveRetention: {
+    kind: 'once',
+    run: ({ runtime }, days) => runtime.past.archiver.setRetention(days),
+    route: ['POST /v1/archive/retention', field('days', number)],
+  },
+} as const satisfies Omit<Table<RealPeerParts>, keyof typeof OF_ANY_PEER>
+
+export type Declared = typeof OF_ANY_PEER & typeof OF_REAL_PEER
+export type ViewName = {
+  [Name in OperationName]: Declared[Name]['kind'] extends 'view' ? Name : never
+}[OperationName]
+
+/** An entry without the types of its method, for the code that treats all alike. */
+interface AnyOperation {
+  readonly kind: OperationKind
+  readonly route?: readonly [string, ...((body: unknown) => unknown)[]]
+  forHolder?(args: unknown[], nameOf: <Type>(type: Type) => Type | string): unknown[]
+}
+
+export const OPERATIONS: Readonly<Record<OperationName, AnyOperation>> = { ...OF_ANY_PEER, ...OF_REAL_PEER }
+export const OPERATION_NAMES = Object.keys(OPERATIONS) as readonly OperationName[]
+
+export const isView = (name: OperationName): name is ViewName => OPERATIONS[name].kind === 'view'
+
+/** Gives a node a method for each entry of the table. Only a view throws: the others reject. */
+export function addOperations<Parts>(
+  node: object,
+  table: Readonly<
+    Record<string, AnyOperation & { readonly run: (parts: NoInfer<Parts>, ...args: never[]) => unknown }>
+  >,
+  parts: Parts,
+): void {
+  for (const [name, { kind, run }] of Object.entries(table)) {
+    const method = (...args: never[]): unknown => run(parts, ...args)
+    Reflect.set(node, name, kind === 'view' ? method : async (...args: never[]) => method(...args))
+  }
+}
+
+/** Throws BadInputError for the mesh's own types. */
+function appTypeName({ runtime }: AnyPeerParts, type: string | ActorClass): string {
+  const name = runtime.typeName(type)
+  refuseReserved(name)
+  return name
+}
+
+function withAbsoluteSource({ source, ...options }: RestoreActorsOptions): RestoreActorsOptions {
+  if (source === undefined) return options
+  const address = typeof source === 'string' ? { url: source } : { ...source }
+  const url = checkedAddress(address)
+  return { ...options, source: isAbsolute(url) ? { ...address, url } : source }
+}
