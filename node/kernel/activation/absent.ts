@@ -13,6 +13,7 @@ import { calledBack, callerGone, notFound, recreated, wasStopped } from '../call
 import { type Answer, type CallFrame, errorAnswer, refusal } from '../messages/frames.ts'
 import { CREATE, isReserved } from '../type/reserved.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
+import { type ActorModule, systemMethodOf } from './actor-module.ts'
 import { rememberedAnswer, storedError } from './answered-calls.ts'
 import { isSend } from './callers.ts'
 import { diskFullAnswer, mayGrow, permitFor } from './full-disk.ts'
@@ -40,7 +41,11 @@ export function ownSenderOf({ id, actor }: CallFrame): number | undefined {
 export function answerWithoutObject(
   { frame, deadline }: Job,
   log: ActorLog | undefined,
-  { info, services }: { readonly info: TypeInfo; readonly services: HostServices },
+  {
+    info,
+    services,
+    modules,
+  }: { readonly info: TypeInfo; readonly services: HostServices; readonly modules: readonly ActorModule[] },
 ): Answer | 'stand in' | undefined {
   const { actor, method, key, system } = frame
   if (deadline <= services.clock.now()) return TOO_LATE
@@ -59,7 +64,7 @@ export function answerWithoutObject(
   if (isStopped) return refusal(wasStopped(actor))
   if (frame.alarm || ownSenderOf(frame) !== undefined) return refusal(recreated(actor))
   try {
-    checkMethod(info, method, system ? 'system' : 'call')
+    if (!systemMethodOf(modules, frame)) checkMethod(info, method, system ? 'system' : 'call')
   } catch (error) {
     return errorAnswer(error)
   }

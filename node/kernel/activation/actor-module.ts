@@ -1,7 +1,11 @@
 // The hooks through which a module takes part in the life of one actor. They are members of its `Module` (../module.ts).
 // To follow an actor beyond one object, a module adds an observer instead (observers.ts).
+// A companion that runs code of the app brings an `Extension` (../execute/executor.ts) and a `Supervisor` (../call/scope.ts).
 
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { CallFrame } from '../messages/frames.ts'
+import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import type { TaskCompanion, TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Guard } from './guards.ts'
@@ -12,6 +16,31 @@ export interface ActorModule {
   readonly companion?: CompanionType
   /** Asked once for each class. The guard may refuse any change of its actors (guards.ts). */
   guardOf?(info: TypeInfo): Guard | undefined
+  /** Methods that every actor has, although no class declares them. Their names begin with `#`, so no method can clash. */
+  readonly systemMethods?: ReadonlyMap<string, SystemMethod>
+}
+
+/**
+ * Runs in the actor's turn like a write, and takes effect once. Only the runtime can call a system method:
+ *
+ *     await client.call(target, '#terminate', [id], {}, 'system')
+ *
+ * The changes of `tasks` and the encoded `result` become one record, which has the label `did` in the history. If the method
+ * throws, its caller gets the error. It can hand longer work to a companion of `actor`.
+ */
+export type SystemMethod = (call: {
+  readonly actor: ActorKey
+  readonly args: readonly unknown[]
+  readonly tasks: TaskQueueDraft
+}) => { readonly result: Uint8Array; readonly did: string }
+
+/** Undefined for the call of a class's method, and for the kernel's own system calls. */
+export function systemMethodOf(
+  modules: readonly ActorModule[],
+  { method, system, alarm }: CallFrame,
+): SystemMethod | undefined {
+  if (!system && !alarm) return undefined // The retry of a dead letter comes like an alarm.
+  return modules.find(({ systemMethods }) => systemMethods?.has(method))?.systemMethods?.get(method)
 }
 
 /** Each live actor has at most one companion of a type. `LiveActor.companion` also makes one on demand. */

@@ -32,7 +32,6 @@ import type {
 import { typeOfActor } from '../../../mesh/ids.ts'
 import { methodRan } from '../../api/channels.ts'
 import { BadInputError, CallTimeoutError } from '../../api/errors.ts'
-import { WorkflowsDraft } from '../../modules/workflows/workflows-draft.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import { dropped } from '../call/call-errors.ts'
@@ -60,8 +59,9 @@ import { listsOf, type TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { changesAlarms, changesSectionsVisibly } from '../task-queue/task-queue-runner.ts'
 import type { TransactionCalls } from '../transaction/calls.ts'
 import { aborted } from '../transaction/limits.ts'
-import { CREATE, isForRuntime, RESOLVE_WORKFLOW, RESTORE, TERMINATE } from '../type/reserved.ts'
+import { CREATE, isForRuntime, RESTORE } from '../type/reserved.ts'
 import { argumentsFor, needsConversion } from '../type/stored-work.ts'
+import { type ActorModule, type SystemMethod, systemMethodOf } from './actor-module.ts'
 import { type AnsweredCalls, payloadOf, rememberedBytes } from './answered-calls.ts'
 import { isFromTaskQueue, isSend, kindOf } from './callers.ts'
 import type { Ending } from './entered-calls.ts'
@@ -122,6 +122,7 @@ function withoutResult(ran: Outcome | Promise<Outcome>): Outcome | Promise<Outco
 export interface ExecutionInit extends ProgressParts {
   /** True once this object is given up. Methods that still run have no effect. */
   readonly isOver: () => boolean
+  readonly modules: readonly ActorModule[]
   readonly answeredCalls: AnsweredCalls
   /** Runs a call that belongs to a transaction, or is one. */
   readonly transact: (job: Job) => Later
@@ -311,10 +312,10 @@ export class Execution {
     const { frame, alarm } = job
     if (frame.transaction) return transact(job)
     if (frame.retryOf) checkOrder(frame.retryOf, log.calls, this.#init.services.isGone)
-    if (frame.method === TERMINATE) return void this.#terminateWorkflow(job)
+    const ofModule = systemMethodOf(this.#init.modules, frame)
+    if (ofModule !== undefined) return void this.#runSystemMethod(job, ofModule)
     if (frame.method === CREATE) return this.#create(job)
     if (frame.system) return this.#runSystemCall(job)
-    if (frame.method === RESOLVE_WORKFLOW) return void this.#resolveWorkflow(job)
     if (alarm === undefined && info.readOnly.has(frame.method))
       return info.transactions.has(frame.method) ? transact(job) : this.#read(job)
     if (alarm === undefined) return this.#write(job)
@@ -490,22 +491,12 @@ export class Execution {
     this.#answer(job, refusal, once(gate.confirmed(log.sequence)))
   }
 
-  #resolveWorkflow(job: Job): void {
-    const { taskQueue, services } = this.#init
-    const draft = taskQueue.draft(undefined)
-    const [workflows, changes] = [draft.section(WorkflowsDraft), draft.changes]
-    const decided = decodeUser(job.frame.args, services.makeRef) as Parameters<typeof workflows.resolve>
-    workflows.resolve(...decided)
-    this.#commit(job, { result: NOTHING, patches: undefined, left: true }, changes, `#workflow ${decided[0]}`)
-  }
-
-  #terminateWorkflow(job: Job): void {
-    const { taskQueue, services } = this.#init
-    const draft = taskQueue.draft(undefined)
-    const [workflows, changes] = [draft.section(WorkflowsDraft), draft.changes]
-    const [id] = decodeUser(job.frame.args, services.makeRef) as [string]
-    const result = encode(workflows.terminate(id))
-    this.#commit(job, { result, patches: undefined, left: true }, changes, '#workflow terminate')
+  #runSystemMethod(job: Job, method: SystemMethod): void {
+    const { entry, taskQueue, services } = this.#init
+    const tasks = taskQueue.draft(undefined)
+    const args = decodeUser(job.frame.args, services.makeRef) as unknown[]
+    const { result, did } = method({ actor: entry.key, args, tasks })
+    this.#commit(job, { result, patches: undefined, left: true }, tasks.changes, did)
   }
 
   /** Runs no method of the class, see system-calls.ts. */

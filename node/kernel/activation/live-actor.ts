@@ -43,7 +43,7 @@ import { isStandIn } from '../type/actor-entry.ts'
 import { DELETE, RESTORE } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
 import { isStoppedFor, mayCreate, ownSenderOf } from './absent.ts'
-import type { ActorModule, Companion, CompanionType } from './actor-module.ts'
+import { type ActorModule, type Companion, type CompanionType, systemMethodOf } from './actor-module.ts'
 import { AnsweredCalls, rememberedAnswer, storedError } from './answered-calls.ts'
 import { tooManyAnswers } from './backlog.ts'
 import type { Branch } from './branch.ts'
@@ -127,6 +127,7 @@ export class LiveActor {
     )
     this.#execution = new Execution({
       ...init,
+      modules,
       taskQueue: this.taskQueue,
       answeredCalls: this.#answeredCalls,
       entered: () => this.#entered,
@@ -450,7 +451,8 @@ export class LiveActor {
     const { info } = this.#init
     const { method, system, alarm } = frame
     try {
-      checkMethod(info, method, system ? 'system' : alarm ? 'alarm' : 'call')
+      if (!systemMethodOf(this.#modules, frame))
+        checkMethod(info, method, system ? 'system' : alarm ? 'alarm' : 'call')
     } catch (error) {
       return errorAnswer(error)
     }

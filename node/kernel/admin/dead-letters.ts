@@ -53,16 +53,12 @@ import {
 } from '../task-queue/failed-work.ts'
 import { MAX_SEND_BYTES, MAX_SENDS } from '../task-queue/limits.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
-import {
-  BUILT_IN,
-  type BuiltInActor,
-  CHANGED,
-  DEAD_LETTERS_TYPE,
-  isReserved,
-  RESOLVE_WORKFLOW,
-} from '../type/reserved.ts'
+import { BUILT_IN, type BuiltInActor, CHANGED, DEAD_LETTERS_TYPE, isReserved } from '../type/reserved.ts'
 import { DEFAULT_RETRY } from '../type/retry-policy.ts'
 import { groupLetters } from './letter-groups.ts'
+
+/** `['retry' | 'drop', id, key]`: the system method that gets the decision about the dead letter of a workflow. */
+export const RESOLVE_WORKFLOW = '#workflow'
 
 /** Changes within this time share one command to the registry. */
 const NOTICE_MS = 100

@@ -424,7 +424,6 @@ export class Client {
     )
   }
 
-  /** Throws if no peer has the method. Another peer may have a newer class than this one. */
   /** The class against which this peer can check the method. Undefined if only other peers have the class or the method. */
   classToCheck({ info, type }: Target, method: string): Target['info'] {
     if (info === undefined || info.allMethods.has(method)) return info
@@ -432,8 +431,9 @@ export class Client {
     return [...peers].some((peer) => hasMethod(peer, type, method)) ? undefined : info
   }
 
+  /** Throws if no peer has the method. Another peer may have a newer class than this one. */
   #checkMethod(target: Target, method: string, how: How): void {
-    const info = this.classToCheck(target, method)
+    const info = how === 'system' ? undefined : this.classToCheck(target, method)
     if (info !== undefined) checkMethod(info, method, how)
   }
 

@@ -95,9 +95,3 @@ export const SYSTEM_CALLS: ReadonlySet<string> = new Set([
   LOCK,
   COMMIT,
 ])
-
-/** `['retry' | 'drop', id, key]`: retries or drops a failed workflow. */
-export const RESOLVE_WORKFLOW = '#workflow'
-
-/** `[id]`: removes a workflow, and returns whether there was one. It is sent like a system call, but needs the object. */
-export const TERMINATE = '#terminate'

@@ -12,7 +12,7 @@ import { checkNames } from '../../api/option-names.ts'
 import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { checkLabels, placementOf } from './placement.ts'
-import { BUILT_IN, isReserved, RECEIPTS_TYPE, RESOLVE_WORKFLOW, SYSTEM_CALLS, TERMINATE } from './reserved.ts'
+import { BUILT_IN, isReserved, RECEIPTS_TYPE, SYSTEM_CALLS } from './reserved.ts'
 import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
 import { workVersionOf } from './stored-work.ts'
 
@@ -322,8 +322,7 @@ export type How = 'call' | 'system' | 'alarm'
 
 /** Throws UnknownMethodError. */
 export function checkMethod(info: TypeInfo, method: string, how: How): void {
-  if (how === 'system' && (SYSTEM_CALLS.has(method) || method === TERMINATE)) return
-  if (how === 'alarm' && method === RESOLVE_WORKFLOW) return
+  if (how === 'system' && SYSTEM_CALLS.has(method)) return
   if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) return
   const known = [...info.methods].sort()
   const available = known.length === 0 ? 'it has none' : `it has ${known.join(', ')}`

@@ -1,22 +1,38 @@
 // Workflows: methods whose steps are stored, so that they can wait for days. See README.md.
 
+import { encode } from '../../../checkpoint/records/codec.ts'
 import { peerOfBoot } from '../../../mesh/ids.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { checkHost } from '../../driver/rights.ts'
-import type { CompanionType } from '../../kernel/activation/actor-module.ts'
+import type { CompanionType, SystemMethod } from '../../kernel/activation/actor-module.ts'
 import { isOver } from '../../kernel/activation/callers.ts'
+import { RESOLVE_WORKFLOW } from '../../kernel/admin/dead-letters.ts'
 import type { Kernel } from '../../kernel/kernel.ts'
 import type { Module } from '../../kernel/module.ts'
-import { LIMITS_TYPE, TERMINATE } from '../../kernel/type/reserved.ts'
+import { LIMITS_TYPE } from '../../kernel/type/reserved.ts'
 import { shardOf } from '../kv/limits.ts'
 import { HINT_MS, type LimitGrant, SLOT } from './limit-reports.ts'
 import { limiterOn } from './limiter.ts'
 import { OpenWorkflows } from './open-workflows.ts'
 import { WorkflowRuns } from './runs.ts'
 import { WORKFLOW_SECTION, workflowsIn } from './workflow-table.ts'
-import { providedWorkflows } from './workflows-draft.ts'
+import { providedWorkflows, WorkflowsDraft } from './workflows-draft.ts'
+
+/** `[id]`: removes a workflow, and returns whether there was one. */
+const TERMINATE = '#terminate'
+
+const terminate: SystemMethod = ({ args: [id], tasks }) => ({
+  result: encode(tasks.section(WorkflowsDraft).terminate(id as string)),
+  did: '#workflow terminate',
+})
+
+const resolve: SystemMethod = ({ args, tasks }) => {
+  const [how, id, key] = args as readonly ['retry' | 'drop', string, string]
+  tasks.section(WorkflowsDraft).resolve(how, id, key)
+  return { result: new Uint8Array(), did: `#workflow ${how}` }
+}
 
 export class Workflows implements Module {
   readonly actors: readonly ActorClass[]
@@ -26,6 +42,10 @@ export class Workflows implements Module {
     isNeeded: ({ log }) => workflowsIn(log.taskQueue).heads.length > 0,
     make: (actor) => new WorkflowRuns(actor),
   }
+  readonly systemMethods = new Map([
+    [TERMINATE, terminate],
+    [RESOLVE_WORKFLOW, resolve],
+  ])
   readonly open: OpenWorkflows
   readonly #kernel: Kernel
 
