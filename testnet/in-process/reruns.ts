@@ -31,7 +31,7 @@ export class Reruns {
 
   readonly onRun: OnRun = ({ method, kind, scope: { calls, chain } }) => {
     if (calls === undefined) return undefined
-    const name = `${kind === 'step' ? 'a step of ' : ''}${chain.at(-1)}.${method}`
+    const name = `${kind === 'stateless' ? 'a step of ' : ''}${chain.at(-1)}.${method}`
     const own = new Map<Work, Call[]>()
     calls.onCall = (callId, call) => {
       const { id, throws = 0 } = calls.seed

@@ -68,7 +68,9 @@ class ReportingExecutor extends LocalExecutor {
     const outcome = super.run(work)
     if (returned) void Promise.resolve(outcome).then((done) => 'result' in done && this.#onRun && returned())
     // The method of a workflow waits only for the mesh.
-    return outcome instanceof Promise && work.kind !== 'workflow' ? this.#during(work, outcome) : outcome
+    return outcome instanceof Promise && !work.scope.supervisor?.isLasting
+      ? this.#during(work, outcome)
+      : outcome
   }
 
   /** The methods of a crashed peer continue in this process, but nobody waits for them. */
@@ -80,7 +82,7 @@ class ReportingExecutor extends LocalExecutor {
 
   #during<T>(work: Invocation, result: Promise<T>): Promise<T> {
     const takeBack = this.#report({ work, since: realMs() })
-    if (work.kind === 'step') work.scope.cancellation.listen(takeBack) // Nobody waits for an aborted one.
+    if (work.kind === 'stateless') work.scope.cancellation.listen(takeBack) // Nobody waits for an aborted step.
     return result.finally(takeBack)
   }
 

@@ -73,7 +73,7 @@ import { type Hook, type HookChange, type HookControl, runHook } from './hooks.t
 import { hasCaller, isComputation, type Job } from './jobs.ts'
 import { RunMeter } from './measured.ts'
 import { type Gate, once } from './output-gate.ts'
-import { isJob } from './poison-checks.ts'
+import { blamedFor } from './poison-checks.ts'
 import { type ProgressParts, resume, saveProgress } from './progress.ts'
 import { earlierTries } from './reruns.ts'
 import { lineOfRestore } from './step-keys.ts'
@@ -572,7 +572,7 @@ export class Execution {
         kind,
         method,
         args,
-        isJob: isJob(job.frame),
+        blamed: blamedFor(job.frame),
         overtakes: job.overtakes,
         base,
         scope,

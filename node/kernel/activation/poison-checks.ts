@@ -45,7 +45,7 @@ export const START: Work = { method: '', args: '' }
 type Call = Pick<CallFrame, 'method' | 'args'> & Partial<Pick<CallFrame, 'id'>>
 
 /** Whether the call is the run of a declared job. */
-export const isJob = ({ id }: Call): boolean =>
+const isJob = ({ id }: Call): boolean =>
   id?.path === '' && id.caller.endsWith(JOBS) && actorOfCaller(id.caller)?.actor === JOBS
 
 /** Each run of a job has another time as its argument. If that counted, each would end another host. */

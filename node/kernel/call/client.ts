@@ -267,8 +267,8 @@ export class Client {
       isTimed: limitMs < NO_LIMIT_MS || bounds?.isTimed,
       outer: bounds && { scope: bounds, timeoutMs },
       retries: options.maxRetries ?? target.info?.maxRetries ?? -1,
-      // A cancelled step still waits for its calls, or their compensation could overtake them [compensation-waits].
-      signal: how === 'call' && scope?.flow !== undefined ? options.signal : signal,
+      // Supervised code that is cancelled still waits for its calls, or their compensation could overtake them [compensation-waits].
+      signal: how === 'call' && scope?.supervisor !== undefined ? options.signal : signal,
       ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
       ...(options[ON_COST] && { onCost: options[ON_COST] }),

@@ -24,10 +24,8 @@ import {
 } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
-import type { FlowRequest } from '../../modules/workflows/flow-requests.ts'
 import type { RunSpan } from '../../ports/tracing.ts'
 import type { Answer } from '../messages/frames.ts'
-import { toFrame } from '../messages/remote-error.ts'
 import type { Attempt } from '../messages/transaction-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Bypass } from './bypass.ts'
@@ -98,11 +96,23 @@ export interface TaskQueueView extends AlarmsView {
 /** The workflows and alarms that belong to the state which a read sees. */
 export type TaskQueueLists = Pick<RunningCall, 'workflows' | 'alarms'>
 
-/** For the code of a workflow: its method, or a function that it has given to a step or a turn. */
-export interface FlowScope {
-  readonly place: 'workflow' | 'step' | 'turn' | 'update'
-  /** Settles with the outcome of a name, whose result is encoded. Never settles if the workflow goes on elsewhere. */
-  readonly ask: (request: FlowRequest) => Promise<Uint8Array>
+/**
+ * A module that runs code of the app can have stricter rules for that code than a method has. A workflow, for example, may call
+ * other actors only in a step. Its supervisor refuses any other call, says how to write it, and fails the workflow.
+ */
+export interface Supervisor {
+  /** The run stays open beside all calls, and makes no requests itself. So the references that it gets are not tied to it. */
+  readonly isLasting: boolean
+  /** The code cannot await a send, so the refusal of one is reported as a `mistake`. */
+  readonly isSynchronous: boolean
+  /** Throws if the code may not do that. `actor` is for the message. */
+  check(action: 'call' | 'checkpoint' | 'callId' | 'idempotencyKey', actor?: ActorKey): void
+  /** The error for code whose scope has no state, task queue or seed. `what`: the intended action, such as "use this.state". */
+  cannot(what: string): Error
+  /** Fails the work, even if its code catches the returned error. */
+  mistake<Thrown>(error: Thrown): Thrown
+  /** Returns the error to report for one that the code has thrown. */
+  explain(error: unknown): unknown
 }
 
 /** A call as a part of a transaction. */
@@ -163,7 +173,7 @@ export interface CallScopeInit {
   readonly calls?: NestedCalls | undefined
   /** For a method, a step or a turn. A function, because most never need it. */
   readonly seed?: (() => Seed) | undefined
-  readonly flow?: FlowScope | undefined
+  readonly supervisor?: Supervisor | undefined
   /** For a read. */
   readonly lists?: TaskQueueLists | undefined
   readonly lowWaterMarks: CallLowWaterMarks
@@ -213,7 +223,7 @@ export class CallScope implements RunningCall {
   readonly seed: (() => Seed) | undefined
   /** How many random IDs the code has drawn. Undefined until it uses any ID of its context. */
   drawn: number | undefined
-  readonly flow: FlowScope | undefined
+  readonly supervisor: Supervisor | undefined
   readonly #lists: TaskQueueLists | undefined
   readonly lowWaterMarks: CallLowWaterMarks
   readonly chain: readonly ActorKey[]
@@ -249,7 +259,7 @@ export class CallScope implements RunningCall {
     this.interceptor = init.interceptor
     this.#outbox = init.outbox
     this.seed = init.seed
-    this.flow = init.flow
+    this.supervisor = init.supervisor
     this.#lists = init.lists
     this.lowWaterMarks = init.lowWaterMarks
     this.chain = init.chain
@@ -290,7 +300,7 @@ export class CallScope implements RunningCall {
   changing(what: string): TaskQueueView {
     this.#hasActed = true
     if (this.#taskQueue !== undefined) return this.#taskQueue
-    if (this.flow !== undefined) throw this.outsideTurn(what)
+    if (this.supervisor) throw this.supervisor.cannot(what)
     throw new StateError(
       `a read-only method of ${this.chain.at(-1)} can't ${what}, because that changes the actor. Do it in a method that is neither listed in readOnly nor onDeactivate`,
     )
@@ -307,34 +317,19 @@ export class CallScope implements RunningCall {
   #listing(what: keyof TaskQueueLists): TaskQueueLists {
     this.draft?.reads?.addEverything() // A read set has no places for these lists.
     if (this.#lists !== undefined) return this.#lists
-    if (this.flow !== undefined) throw this.outsideTurn(`list ${what}`)
+    if (this.supervisor) throw this.supervisor.cannot(`list ${what}`)
     throw new StateError(
       `${this.chain.at(-1)} can't list its ${what} in onDeactivate. Do it in another method`,
     )
   }
 
-  /** The error for a workflow that uses its actor outside of a turn. `what`: the intended action. */
-  outsideTurn(what: string): StateError {
-    const instead =
-      this.flow?.place === 'step'
-        ? "Write const value = await flow.turn('a name', () => …) before or after the step, or update(() => …) inside it"
-        : `Write await flow.turn('a name', () => …)${this.flow?.place === 'update' ? ' before or after the step' : ''}`
-    return this.mistake(new StateError(`a workflow can ${what} only in a turn. ${instead}`))
-  }
-
-  /** Fails the workflow, even if its code catches the returned error [bug-is-no-outcome]. */
-  mistake<Thrown>(error: Thrown): Thrown {
-    void this.flow?.ask({ kind: 'mistake', error: toFrame(error) })
-    return error
-  }
-
-  /** Makes a send. A turn of a workflow cannot await that, so a refusal is a mistake there: otherwise the send would be lost. */
+  /** Makes a send. Code that cannot await a refusal fails instead, or the send would be lost silently. */
   sending<T>(send: (outbox: Outbox) => T): T | undefined {
     try {
       return send(this.#outbox ?? this.changing('send'))
     } catch (error) {
-      if (this.flow?.place !== 'turn') throw error
-      return void this.mistake(error)
+      if (!this.supervisor?.isSynchronous) throw error
+      return void this.supervisor.mistake(error)
     }
   }
 
@@ -372,7 +367,7 @@ export class CallScope implements RunningCall {
   }
 
   checkpoint(): Promise<void> {
-    if (this.transaction !== undefined || this.flow !== undefined) return this.save(undefined)
+    if (this.transaction !== undefined || this.supervisor !== undefined) return this.save(undefined)
     return this.checkpointer?.checkpoint(this) ?? this.pass()
   }
 
@@ -381,7 +376,8 @@ export class CallScope implements RunningCall {
     patches: Uint8Array | undefined,
     hasUsedIds = this.#hasActed || Boolean(this.drawn),
   ): Promise<void> {
-    if (this.#save === undefined) throw this.mistake(new StateError(this.#whyNoCheckpoint()))
+    this.supervisor?.check('checkpoint', this.chain.at(-1))
+    if (this.#save === undefined) throw new StateError(this.#whyNoCheckpoint())
     this.#passed = undefined // The next calls depend on this record.
     if (this.drawn !== undefined) this.drawn = 0
     this.#hasActed = false
@@ -392,19 +388,12 @@ export class CallScope implements RunningCall {
     const start = `${this.chain.at(-1)} can't take a checkpoint in a`
     if (this.transaction !== undefined)
       return `${start} transaction, which stores all of its changes or none. Make the transactions from a loop in an ordinary method`
-    return this.flow === undefined
-      ? `${start} hook. Put the work into a method, and start that with this.schedule.after(0, this.method)`
-      : `${start} workflow. Use update() in a step, or call a method of an actor that takes checkpoints`
+    return `${start} hook. Put the work into a method, and start that with this.schedule.after(0, this.method)`
   }
 
   /** All calls of a method share one gate, because they depend on the same state. */
   async pass(): Promise<void> {
-    if (this.flow !== undefined && this.flow.place !== 'step')
-      throw this.mistake(
-        new StateError(
-          "a workflow can call actors only in a step. Write await flow.step('a name', () => ref.method()), or use ref.send in a turn. Indexes and feeds are read in a step, too",
-        ),
-      )
+    this.supervisor?.check('call')
     this.#passed ??= this.#gate()
     this.#passed.catch(() => {}) // callers that wait for it get the error
     await (this.waits?.leaving(this.#passed) ?? this.#passed)

@@ -9,10 +9,12 @@
 // - [executor-fails-alone] An executor is lost at most once, without others, and with a cause. After that it does
 //   nothing, and another one replaces it.
 
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { Origin } from '../../api/running-call.ts'
-import type { CallScopeInit } from '../call/scope.ts'
+import type { CallScopeInit, CallState } from '../call/scope.ts'
 import type { Place } from '../draft/footprint.ts'
+import type { UnknownFields } from '../draft/unknown-fields.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Context } from './context.ts'
@@ -35,17 +37,17 @@ export const versionOf = ({ copy, bytes, fields }: Version): Version => ({
 
 /** One run of a method, or of a hook, whose result nobody gets. */
 export interface Invocation {
-  /** `tracked` is a read that reports what it has read, and leaves its result unencoded. `workflow` and `step` get no state. */
-  readonly kind: 'write' | 'read' | 'tracked' | 'hook' | 'workflow' | 'step'
+  /** `tracked` is a read that reports what it has read, and leaves its result unencoded. A `stateless` run has no `this.state`. */
+  readonly kind: 'write' | 'read' | 'tracked' | 'hook' | 'stateless'
   readonly method: string
-  /** Runs this function of a workflow instead of the method (flow.ts). An unknown one does nothing. */
-  readonly closure?: number | undefined
   /** Encoded. */
   readonly args: Uint8Array
-  /** The ID of the workflow whose code it is. */
-  readonly workflow?: string
-  /** The run of a job is the same work whatever its `args`, which only say when it was due. */
-  readonly isJob?: boolean
+  /** Runs the code instead of the executor. */
+  readonly extension?: ExtensionType | undefined
+  /** The number of a function that the extension has kept, and runs instead of the method. */
+  readonly closure?: number | undefined
+  /** What is blamed if the code ends the host. Default: `method` and `args`. */
+  readonly blamed?: Omit<Origin, 'actor'>
   readonly base: Version
   readonly scope: CallScopeInit
   /** If given, a method that returns a promise fails with an UnknownMethodError that has this message. */
@@ -54,6 +56,31 @@ export interface Invocation {
   readonly detach?: (() => void) | undefined
   /** A read that must not use the object, although its class has `getState` (activation/overtaking.ts). */
   readonly overtakes?: boolean | undefined
+}
+
+/**
+ * The part of a module that lives beside an object, in its thread. The first `Invocation` that names the type makes it.
+ * Workflows need one: it gives their methods the `flow`, and keeps the functions of steps until the host runs them.
+ */
+export type ExtensionType = new (object: ExtensionInit) => Extension
+
+export interface ExtensionInit {
+  readonly info: TypeInfo
+  readonly makeRef: MakeRef
+  /** The newest state. */
+  readonly copy: StateCopy
+  readonly unknown: UnknownFields | undefined
+  /** Encodes an error of the object's code, as if that method had thrown it. */
+  readonly thrown: (method: string, error: unknown) => ErrorFrame
+}
+
+export interface Extension {
+  /** Undefined: the work gets the usual draft. */
+  draftFor(work: Invocation): CallState | undefined
+  /** Is called in the scope of the work, with its decoded arguments. Returns or throws like a method. */
+  call(work: Invocation, args: readonly unknown[]): unknown
+  /** A record has led to that state. */
+  changed(copy: StateCopy): void
 }
 
 /** The result of a method, and its change of the state. `left`: it called other actors, or asked for a checkpoint. */

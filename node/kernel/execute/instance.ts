@@ -104,10 +104,7 @@ type IdName = 'callId' | 'idempotencyKey' | 'randomUUID'
 /** For `this.context`: 32 hex digits that are the same wherever the work runs [seed-outlasts-restore]. */
 export function idOf(context: ActorContext, meshId: string, wanted: IdName): string {
   const scope = scopeOf(context, wanted)
-  if (scope.flow !== undefined && wanted !== 'randomUUID')
-    throw new StateError(
-      `a workflow has no ${wanted}. Use the key of a step: flow.step('a name', ({ key }) => …)`,
-    )
+  if (wanted !== 'randomUUID') scope.supervisor?.check(wanted)
   const { id, key, throws = 0 } = seedIn(scope, wanted)
   scope.drawn ??= 0
   const attempt = wanted === 'callId' ? throws : 0
@@ -119,7 +116,7 @@ export const timeOf = (context: ActorContext): Date => new Date(seedIn(scopeOf(c
 
 function seedIn(scope: CallScope, wanted: 'time' | IdName): Seed {
   if (scope.seed !== undefined) return scope.seed()
-  if (scope.flow !== undefined) throw scope.outsideTurn(`use this.context.${wanted}`)
+  if (scope.supervisor) throw scope.supervisor.cannot(`use this.context.${wanted}`)
   throw new StateError(
     `${scope.chain.at(-1)} used ${wanted} in a hook or a watch, which has none. Use it in a method that is called`,
   )
@@ -138,7 +135,7 @@ function draftOf(actor: AnyActor): Draft {
   const current = currentScope()
   const scope = current?.owner === actor ? current : callOf(actor.context)
   if (scope?.draft instanceof Draft) return scope.draft
-  if (scope?.flow !== undefined) throw scope.outsideTurn('use this.state')
+  if (scope?.supervisor) throw scope.supervisor.cannot('use this.state')
   const { key, type, name } = actor.context
   throw new StateError(
     `the state of ${key} was used outside of its calls (in a timer, a callback or after the method returned), where changes are not kept. Await the work inside the method. Instead of a timer, write this.schedule.every(ms, this.method). In a callback, call a method: this.context.actor(${type}, ${JSON.stringify(name)}).method()`,

@@ -1,21 +1,16 @@
 // The executor in this thread. It has an object of the class, and runs each method on a draft of the state.
 
-import { decodeArguments, encode } from '../../../checkpoint/records/codec.ts'
+import { decodeArguments } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { AnyActor, AnyRef } from '../../api/actor.ts'
 import { UnknownMethodError } from '../../api/errors.ts'
 import type { Origin, Strayed } from '../../api/running-call.ts'
-import { Flow, Flows } from '../../modules/workflows/flow.ts'
-import { STORE_UPDATES } from '../../modules/workflows/flow-requests.ts'
-import { explainFrozen } from '../../modules/workflows/frozen-copies.ts'
-import { Updates } from '../../modules/workflows/updates.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { runAppCode, startOf } from '../call/app-code.ts'
 import { passedOn } from '../call/call-errors.ts'
-import { unlessAborted } from '../call/cancellation.ts'
-import { CallScope, type CallState, currentScope, OWN_REF } from '../call/scope.ts'
+import { CallScope, type CallState, OWN_REF } from '../call/scope.ts'
 import { Draft, encodeResult } from '../draft/draft.ts'
 import { lasting } from '../draft/draft-part.ts'
 import { Footprint } from '../draft/footprint.ts'
@@ -28,6 +23,8 @@ import {
   type Executor,
   type ExecutorInit,
   ExecutorLost,
+  type Extension,
+  type ExtensionType,
   type Invocation,
   type Outcome,
   type Version,
@@ -63,7 +60,7 @@ export class LocalExecutor implements Executor {
   readonly #strayed: Strayed
   #instance: AnyActor
   /** Made on demand. */
-  #flows: Flows | undefined
+  #extensions: Map<ExtensionType, Extension> | undefined
   #unknown: UnknownFields | undefined
   /** For the runs that have asked for a checkpoint. Made on demand. */
   #checkpoints: Map<CallScope, RunCheckpoints> | undefined
@@ -94,11 +91,12 @@ export class LocalExecutor implements Executor {
 
   run(work: Invocation): Outcome | Promise<Outcome> {
     this.check()
-    const draft = work.kind === 'workflow' || work.kind === 'step' ? NO_STATE : this.#draft(work)
+    const extension = work.extension && this.#extension(work.extension, work.base)
+    const draft = work.kind === 'stateless' ? NO_STATE : (extension?.draftFor(work) ?? this.#draft(work))
     const scope = this.#scope(work, draft)
     try {
       const values = decodeArguments(work.args, this.#makeRef(scope)) as unknown[]
-      const returned = scope.run(() => this.#call(work, values))
+      const returned = scope.run(() => (extension ? extension.call(work, values) : this.#call(work, values)))
       if (!isPromise(returned)) return this.#returned(work, scope, draft, returned)
       if (work.ifAsync !== undefined) {
         returned.then(undefined, () => {}) // nobody waits for it
@@ -167,7 +165,7 @@ export class LocalExecutor implements Executor {
   #threw({ method }: Invocation, scope: CallScope, draft: CallState, error: unknown): Outcome {
     const frame = this.#thrown(
       method,
-      scope.bypass?.error(error) ?? (scope.flow ? explainFrozen(error) : error),
+      scope.bypass?.error(error) ?? scope.supervisor?.explain(error) ?? error,
     )
     draft.discard() // comes last, because the error may contain a part of the state
     this.#close(scope)
@@ -175,7 +173,7 @@ export class LocalExecutor implements Executor {
   }
 
   changed({ copy }: Version): void {
-    this.#flows?.updates.changed(copy)
+    if (this.#extensions) for (const extension of this.#extensions.values()) extension.changed(copy)
     if (this.#checkpoints) for (const run of this.#checkpoints.values()) run.recorded(copy)
   }
 
@@ -204,11 +202,10 @@ export class LocalExecutor implements Executor {
     return runAppCode({ strayed: this.#strayed, origin }, code)
   }
 
-  #originOf({ kind, method, args, closure, workflow, isJob }: Invocation): Origin {
+  #originOf(work: Invocation): Origin {
     const actor = this.#context.key as ActorKey
-    if (kind === 'hook') return startOf(actor)
-    if (workflow !== undefined) return { actor, method, args: encode(workflow) }
-    return { actor, method, args: closure === undefined && !isJob ? args : undefined }
+    const { method, args } = work.blamed ?? work
+    return work.kind === 'hook' ? startOf(actor) : { actor, method, args }
   }
 
   #load(actor: AnyActor, state: object): void {
@@ -223,12 +220,12 @@ export class LocalExecutor implements Executor {
       draft.isRead = kind === 'read' || kind === 'tracked'
     }
     if (kind === 'write' || kind === 'hook') scope.checkpointer = this
-    if (kind !== 'workflow' && kind !== 'step') openCall({ scope, kind, base: base.copy })
+    if (kind !== 'stateless') openCall({ scope, kind, base: base.copy })
     return scope
   }
 
-  #draft({ base: { copy }, kind, method, closure }: Invocation): CallState {
-    const unknown = closure === STORE_UPDATES ? undefined : this.#unknown // Each update has kept them itself.
+  #draft({ base: { copy }, kind, method }: Invocation): CallState {
+    const unknown = this.#unknown
     return this.#info.ownState
       ? new OwnCallState(
           this.#info.name,
@@ -249,25 +246,28 @@ export class LocalExecutor implements Executor {
     return call()
   }
 
-  #call({ kind, method, closure, base }: Invocation, values: unknown[]): unknown {
+  #call({ kind, method }: Invocation, values: unknown[]): unknown {
     const call = (this.#instance as unknown as Methods)[method]
-    if (closure !== undefined) return this.#flows?.run(closure, values)
     if (kind === 'hook') return this.#callLater(() => call?.apply(this.#instance, values))
     if (call === undefined)
       throw new UnknownMethodError(
         `${this.#info.name} has no method ${JSON.stringify(method)} any more, but an alarm calls it. Add it again, and the alarm runs. Or drop its dead letter, and end a repeating one with this.schedule.cancel(id)`,
       )
-    if (kind !== 'workflow') return call.apply(this.#instance, values)
-    const { makeRef } = this.#limits
-    const [id, own] = values as [string, Uint8Array]
-    const scope = currentScope()!
-    this.#flows ??= new Flows(
-      this.#info.retry,
-      makeRef,
-      new Updates(base.copy, makeRef, (error) => this.#thrown('update', error), this.#unknown),
-    )
-    const ending = new Flow(this.#flows, scope).run(id, own, call.bind(this.#instance))
-    return unlessAborted(scope.signal, ending, () => scope.signal.reason)
+    return call.apply(this.#instance, values)
+  }
+
+  #extension(type: ExtensionType, { copy }: Version): Extension {
+    const known = this.#extensions?.get(type)
+    if (known !== undefined) return known
+    const made = new type({
+      info: this.#info,
+      makeRef: this.#limits.makeRef,
+      copy,
+      unknown: this.#unknown,
+      thrown: (method, error) => this.#thrown(method, error),
+    })
+    this.#extensions = (this.#extensions ?? new Map()).set(type, made)
+    return made
   }
 
   #thrown(method: string, error: unknown): ErrorFrame {

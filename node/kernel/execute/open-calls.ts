@@ -59,8 +59,7 @@ export function namedCall(context: ActorContext): CallScope | undefined {
 export const throughCall = (context: ActorContext, maker: CallScope | undefined): Through =>
   through((start, awaited) => {
     const named = namedCall(context)
-    // A workflow is open all the time, and only its steps and turns make requests.
-    const openMaker = maker?.open && maker.flow?.place !== 'workflow' ? maker : undefined
+    const openMaker = maker?.open && !maker.supervisor?.isLasting ? maker : undefined
     if (named && openMaker && named.transaction !== openMaker.transaction) throw unclear(context)
     // A call of the actor itself waits its turn: that is how callbacks of no method reach the state.
     const waitsItsTurn = awaited === context.key && !openMaker?.transaction

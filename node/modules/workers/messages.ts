@@ -11,12 +11,11 @@ import type { ChangesOptions } from '../../api/indexes.ts'
 import type { AlarmTime } from '../../api/running-call.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
-import type { FlowScope } from '../../kernel/call/scope.ts'
 import type { ContextData } from '../../kernel/execute/context.ts'
 import type { Invocation, Outcome } from '../../kernel/execute/executor.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
 import type { Selection } from '../../kernel/messages/selection.ts'
-import type { FlowRequest } from '../workflows/flow-requests.ts'
+import type { FlowRequest, FlowScope } from '../workflows/flow-requests.ts'
 
 /** The first data of a worker. */
 export interface WorkerStart {

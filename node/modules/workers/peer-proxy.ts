@@ -24,7 +24,7 @@ import type { Watch } from '../../api/watch.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { Cancellation } from '../../kernel/call/cancellation.ts'
 import { makeRef } from '../../kernel/call/ref.ts'
-import { type Checkpoint, currentScope, type FlowScope, type TaskQueueView } from '../../kernel/call/scope.ts'
+import { type Checkpoint, currentScope, type TaskQueueView } from '../../kernel/call/scope.ts'
 import { encodeArguments, makeTarget, NO_ARGUMENTS } from '../../kernel/call/target.ts'
 import { fromFrame } from '../../kernel/messages/remote-error.ts'
 import type { Selection } from '../../kernel/messages/selection.ts'
@@ -37,6 +37,7 @@ import { feedLoops } from '../queries/feed-loops.ts'
 import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../queries/index-ref.ts'
 import { NOBODY, refusePresence } from '../watches/presence.ts'
 import { Reader, type ReaderInit } from '../watches/reader.ts'
+import { FlowScope } from '../workflows/flow-requests.ts'
 import type { AnswerTo } from './messages.ts'
 import {
   type Calling,
@@ -180,7 +181,7 @@ export class PeerProxy {
       if (place === 'workflow') calls.push(call)
       return (await this.#request({ t: 'flow', call, run, request }))!
     }
-    return { place, ask }
+    return new FlowScope(place, ask)
   }
 
   workflows(run: number): readonly WorkflowStatus[] {

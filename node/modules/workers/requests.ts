@@ -13,6 +13,7 @@ import type { Watch } from '../../api/watch.ts'
 import type { CallScope, TaskQueueView } from '../../kernel/call/scope.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import type { InvokeIndex } from '../queries/index-ref.ts'
+import { flowOf } from '../workflows/flow-requests.ts'
 import {
   type AnswerTo,
   type Calling,
@@ -104,7 +105,7 @@ export class WorkerRequests {
       case 'flow':
         return this.#settle(
           message.call,
-          outside(async () => this.#init.scope(message.run)?.flow?.ask(message.request)),
+          outside(async () => flowOf(this.#init.scope(message.run))?.ask(message.request)),
         )
       case 'close':
         void this.#feeds.get(message.call)?.return?.()

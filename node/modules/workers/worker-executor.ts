@@ -31,6 +31,7 @@ import {
 import type { Isolation } from '../../kernel/type/isolation.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
+import { flowOf } from '../workflows/flow-requests.ts'
 import {
   type Claim,
   type FromWorker,
@@ -96,6 +97,8 @@ interface Running {
 
 const isRead = ({ work: { kind } }: Running): boolean => kind === 'read' || kind === 'tracked'
 const hasBegun = ({ claim }: Running): boolean => claim === undefined || isClaimed(claim)
+/** The method of a workflow is open all the time, and mostly waits. */
+const isLasting = ({ work }: Running): boolean => work.scope.supervisor?.isLasting === true
 /** Such a run has the thread to itself. */
 const isSynchronous = (running: Running): boolean => isRead(running) && !running.isDetached
 
@@ -245,7 +248,7 @@ class WorkerExecutor implements Executor {
         args,
         closure,
         ifAsync: running.work.ifAsync,
-        place: scope.flow?.place,
+        place: flowOf(scope)?.place,
         claim: running.claim,
       },
       moved(args),
@@ -259,7 +262,7 @@ class WorkerExecutor implements Executor {
 
   /** True if it is a call that has not begun, and now never will. */
   #withdraw({ work, claim }: Running): boolean {
-    return claim !== undefined && work.scope.flow === undefined && takeClaim(claim)
+    return claim !== undefined && work.scope.supervisor === undefined && takeClaim(claim)
   }
 
   get #isBusy(): boolean {
@@ -269,8 +272,7 @@ class WorkerExecutor implements Executor {
   /** The runs that have begun, and have lasted for a whole interval. The method of a workflow only waits. */
   get #longRuns(): readonly Running[] {
     return [...this.#runs.values()].filter(
-      (running) =>
-        running.work.kind !== 'workflow' && this.#looks - running.issuedAt > 1 && hasBegun(running),
+      (running) => !isLasting(running) && this.#looks - running.issuedAt > 1 && hasBegun(running),
     )
   }
 
@@ -288,8 +290,7 @@ class WorkerExecutor implements Executor {
       this.#reader?.end()
       this.#reader = undefined
     }
-    const goesOn =
-      this.#reader !== undefined || this.#runs.values().some(({ work }) => work.kind !== 'workflow')
+    const goesOn = this.#reader !== undefined || this.#runs.values().some((each) => !isLasting(each))
     this.#sample = goesOn ? sample : undefined
     if (goesOn) this.#look.ask()
   }
@@ -302,7 +303,7 @@ class WorkerExecutor implements Executor {
     if (!suspects.some(isOverdue)) return false
     return this.#runs
       .values()
-      .every((each) => isOverdue(each) || isRead(each) || each.work.kind === 'workflow' || !hasBegun(each))
+      .every((each) => isOverdue(each) || isRead(each) || isLasting(each) || !hasBegun(each))
   }
 
   #freeReads(): void {

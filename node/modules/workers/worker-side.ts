@@ -21,6 +21,7 @@ import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { ActorTypes } from '../../kernel/type/known-types.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { declaredIndexes } from '../queries/indexes.ts'
+import { Flows } from '../workflows/flow.ts'
 import { moved, ownOutput, type ToWorker, takeClaim } from './messages.ts'
 import { type Line, PeerProxy } from './peer-proxy.ts'
 import { readingObject } from './reading-object.ts'
@@ -162,7 +163,7 @@ export class WorkerSide {
   }: ToWorker & { readonly t: 'run' }): void {
     const cancellation = new Cancellation()
     this.#cancellations.set(run, cancellation)
-    if (kind === 'workflow') this.#workflows.add(run)
+    if (place === 'workflow') this.#workflows.add(run)
     const ofThisRun: readonly ActorKey[] = [...chain]
     this.#peer.begin(run, ofThisRun)
     let lastSeed = seed
@@ -171,6 +172,7 @@ export class WorkerSide {
       method,
       args,
       closure,
+      extension: place !== undefined || closure !== undefined ? Flows : undefined,
       ifAsync,
       detach: kind === 'tracked' || kind === 'read' ? () => this.#post({ t: 'detach', run }, []) : undefined,
       base: this.#version(),
@@ -190,7 +192,7 @@ export class WorkerSide {
         gate: () => this.#peer.pass(run),
         taskQueue: hasTaskQueue ? this.#peer.taskQueue(run) : undefined,
         lists: { workflows: () => this.#peer.workflows(run), alarms: () => this.#peer.alarms(run) },
-        flow: place && this.#peer.flow(run, place, cancellation),
+        supervisor: place && this.#peer.flow(run, place, cancellation),
       },
     }
     const execute = () => (this.#isReader ? this.#read(work) : this.#executor.run(work))

@@ -15,8 +15,8 @@ import { typeOfFrame } from '../../kernel/messages/error-type.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { type RunSpan, tracing } from '../../ports/tracing.ts'
-import type { FlowRequest } from './flow-requests.ts'
-import { invoke, NOTED } from './parts.ts'
+import { type FlowRequest, FlowScope } from './flow-requests.ts'
+import { blamedFor, invoke, NOTED } from './parts.ts'
 import type { Place } from './places.ts'
 import type { StepEntry, WorkflowHead } from './workflow-table.ts'
 
@@ -66,13 +66,14 @@ export class Attempt {
 
   /** Call it in the turn that has recorded `step`. `isLast`: no attempt would follow. Rejects if the actor ends here. */
   async run(
-    { id: workflow, key, method, trace, restored }: WorkflowHead,
+    head: WorkflowHead,
     step: StepEntry,
     closure: number,
     timeoutMs: number | undefined,
     isLast: () => boolean,
   ): Promise<void> {
     const { entry, info, log, taskQueue, services } = this.#parts
+    const { key, method, trace, restored } = head
     const { name, attempts: attempt } = step
     this.id = `${closure} ${attempt}`
     const { n, lowWaterMark } = taskQueue.numberOf(step)
@@ -116,7 +117,7 @@ export class Attempt {
     this.#place?.begun()
     const outcome = await invoke(
       this.#parts,
-      { kind: 'step', method, workflow, closure, args },
+      { kind: 'stateless', method, blamed: blamedFor(head), closure, args },
       {
         calls,
         seed,
@@ -127,7 +128,7 @@ export class Attempt {
         isTimed: timeoutMs !== undefined && timeoutMs < NO_LIMIT_MS,
         waits,
         span: this.#span,
-        flow: { place: 'step', ask: (request) => this.#hear(request) },
+        supervisor: new FlowScope('step', (request) => this.#hear(request)),
       },
     ).finally(() => this.#place?.free())
     this.#stopWaiting()

@@ -1,8 +1,13 @@
-// What the code of a workflow asks of its host. It is plain data, because the code may run in another thread.
+// What the code of a workflow asks of its host. A request is plain data, because the code may run in another thread.
+// `FlowScope` carries the requests, and knows what the code may do in each place.
 
+import type { ActorKey } from '../../../mesh/ids.ts'
 import type { RetryOptions } from '../../api/actor-options.ts'
+import { StateError } from '../../api/errors.ts'
 import type { StepLimit } from '../../api/workflow-types.ts'
-import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
+import type { CallScopeInit, Supervisor } from '../../kernel/call/scope.ts'
+import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
+import { explainFrozen } from './frozen-copies.ts'
 
 /** A function of the `flow.race` or `flow.all` with the number `fork`. */
 export interface BranchId {
@@ -58,3 +63,60 @@ export type FlowRequest =
   /** The method has returned, or thrown its cancellation. Its other branches may still ask for names. */
   | { readonly kind: 'end'; readonly error: ErrorFrame | undefined }
   | { readonly kind: 'mistake'; readonly error: ErrorFrame }
+
+/** Supervises the code of a workflow: its method, or a function that the method has given to a step, a turn or an update. */
+export class FlowScope implements Supervisor {
+  readonly place: 'workflow' | 'step' | 'turn' | 'update'
+  /** Settles with the outcome of a name, whose result is encoded. Never settles if the workflow goes on elsewhere. */
+  readonly ask: (request: FlowRequest) => Promise<Uint8Array>
+  readonly explain = explainFrozen
+
+  constructor(place: FlowScope['place'], ask: FlowScope['ask']) {
+    this.place = place
+    this.ask = ask
+  }
+
+  get isLasting(): boolean {
+    return this.place === 'workflow'
+  }
+  get isSynchronous(): boolean {
+    return this.place === 'turn'
+  }
+
+  check(action: Parameters<Supervisor['check']>[0], actor?: ActorKey): void {
+    if (action === 'checkpoint')
+      throw this.#refuse(
+        `${actor} can't take a checkpoint in a workflow. Use update() in a step, or call a method of an actor that takes checkpoints`,
+      )
+    if (action !== 'call')
+      throw new StateError(
+        `a workflow has no ${action}. Use the key of a step: flow.step('a name', ({ key }) => …)`,
+      )
+    if (this.place !== 'step')
+      throw this.#refuse(
+        "a workflow can call actors only in a step. Write await flow.step('a name', () => ref.method()), or use ref.send in a turn. Indexes and feeds are read in a step, too",
+      )
+  }
+
+  cannot(what: string): StateError {
+    const instead =
+      this.place === 'step'
+        ? "Write const value = await flow.turn('a name', () => …) before or after the step, or update(() => …) inside it"
+        : `Write await flow.turn('a name', () => …)${this.place === 'update' ? ' before or after the step' : ''}`
+    return this.#refuse(`a workflow can ${what} only in a turn. ${instead}`)
+  }
+
+  /** [bug-is-no-outcome] */
+  mistake<Thrown>(error: Thrown): Thrown {
+    void this.ask({ kind: 'mistake', error: toFrame(error) })
+    return error
+  }
+
+  #refuse(why: string): StateError {
+    return this.mistake(new StateError(why))
+  }
+}
+
+/** Undefined unless the scope is one of a workflow's code. */
+export const flowOf = (scope: Pick<CallScopeInit, 'supervisor'> | undefined): FlowScope | undefined =>
+  scope?.supervisor instanceof FlowScope ? scope.supervisor : undefined

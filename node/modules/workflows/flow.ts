@@ -5,6 +5,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { inspect, types } from 'node:util'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import { BadInputError, StateError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
@@ -16,14 +17,18 @@ import type {
   UntilOptions,
   Workflow,
 } from '../../api/workflow-types.ts'
+import { unlessAborted } from '../../kernel/call/cancellation.ts'
 import { type CallScope, currentScope } from '../../kernel/call/scope.ts'
-import type { Draft } from '../../kernel/draft/draft.ts'
+import { Draft } from '../../kernel/draft/draft.ts'
+import type { Extension, ExtensionInit, Invocation } from '../../kernel/execute/executor.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
 import { type RetryPolicy, retryPolicyOf } from '../../kernel/type/retry-policy.ts'
 import { MAX_AHEAD_MS, MAX_TIMEOUT_MS } from '../../ports/timing.ts'
 import {
   type BranchId,
   type FlowRequest,
+  type FlowScope,
+  flowOf,
   type NameMarks,
   type NameOptions,
   type Site,
@@ -31,7 +36,7 @@ import {
 } from './flow-requests.ts'
 import { FrozenCopies, storing } from './frozen-copies.ts'
 import { limitOf } from './step-limit.ts'
-import type { Updates } from './updates.ts'
+import { Updates } from './updates.ts'
 
 const MAX_NAME_LENGTH = 256
 
@@ -44,17 +49,17 @@ type Branches = Readonly<Record<string, () => unknown>>
 const runningBranch = new AsyncLocalStorage<{ readonly of: Flow; readonly id: BranchId }>()
 
 /** The flows of one object. */
-export class Flows {
+export class Flows implements Extension {
   readonly updates: Updates
   readonly retry: RetryPolicy
   readonly makeRef: MakeRef
   readonly closures = new Map<number, Closure>()
   #numbers = 0
 
-  constructor(retry: RetryPolicy, makeRef: MakeRef, updates: Updates) {
-    this.retry = retry
-    this.makeRef = makeRef
-    this.updates = updates
+  constructor(object: ExtensionInit) {
+    this.retry = object.info.retry
+    this.makeRef = object.makeRef
+    this.updates = new Updates(object)
     this.closures.set(STORE_UPDATES, (wanted: ReadonlySet<string>) =>
       this.updates.store(currentScope()!.draft as Draft, wanted),
     )
@@ -64,13 +69,27 @@ export class Flows {
     return ++this.#numbers
   }
 
-  run(closure: number, args: readonly unknown[]): unknown {
-    return this.closures.get(closure)?.(...(args as never[]))
+  /** Each update has kept the unknown fields of the state itself, so the draft that stores updates must not do it again. */
+  draftFor({ closure, base }: Invocation): Draft | undefined {
+    return closure === STORE_UPDATES ? new Draft(base.copy) : undefined
+  }
+
+  /** An unknown closure does nothing. */
+  call({ method, closure }: Invocation, args: readonly unknown[]): unknown {
+    if (closure !== undefined) return this.closures.get(closure)?.(...(args as never[]))
+    const [id, own] = args as [string, Uint8Array]
+    const scope = currentScope()!
+    const ending = new Flow(this, scope).run(id, own, Reflect.get(scope.owner, method).bind(scope.owner))
+    return unlessAborted(scope.signal, ending, () => scope.signal.reason)
+  }
+
+  changed(copy: StateCopy): void {
+    this.updates.changed(copy)
   }
 }
 
 /** One run of a workflow's method. */
-export class Flow {
+class Flow {
   readonly #flows: Flows
   readonly #scope: CallScope
   readonly #copies = new FrozenCopies()
@@ -199,12 +218,12 @@ export class Flow {
   /** Undefined if the run is over, or the check throws, which fails the workflow [bug-is-no-outcome]. */
   #checked<Result>(name: string, check: () => Result): Result | undefined {
     const [scope, current] = [this.#scope, currentScope()]
-    const inside = current?.owner === scope.owner ? current : scope
+    const inside = flowOf(current?.owner === scope.owner ? current : scope)
     try {
       checkPlace(name, inside)
       return scope.open && !scope.signal.aborted ? check() : undefined
     } catch (error) {
-      return void (inside.flow ? inside : scope).mistake(error)
+      return void (inside ?? flowOf(scope))!.mistake(error)
     }
   }
 
@@ -231,7 +250,7 @@ export class Flow {
   }
 
   #tell(request: FlowRequest): Promise<Uint8Array> {
-    return outside(() => this.#scope.flow!.ask(request))
+    return outside(() => flowOf(this.#scope)!.ask(request))
   }
 }
 
@@ -251,7 +270,7 @@ function attemptsOf(name: string, work: (step: Step) => unknown, updates: Update
     const update: Step['update'] = (change) => {
       const checked = atOnce('update', change)
       const inside = currentScope()
-      if (inside?.flow?.place === 'update' && inside.owner === scope.owner) checked()
+      if (inside?.owner === scope.owner && flowOf(inside)?.place === 'update') checked()
       else updates.add(updater, checked)
     }
     return work({ key, attempt, signal: scope.signal, update })
@@ -269,7 +288,7 @@ function unambiguous(name: string, look: () => unknown): () => unknown {
     const result = checked()
     const scope = currentScope()!
     if (result || result === undefined || isFound(result) === (scope.draft as Draft).isChanged) return result
-    throw scope.mistake(
+    throw flowOf(scope)!.mistake(
       new StateError(
         isFound(result)
           ? `the condition of "${name}" gave ${inspect(result)}, which could mean both to wait and to go on. To wait, return false, as in () => this.state.count > 0. To go on with that value, return it in an object: { value }`
@@ -308,7 +327,7 @@ function keysOf(name: string, branches: Branches): readonly string[] {
   )
 }
 
-function checkPlace(name: string, { flow }: CallScope): void {
+function checkPlace(name: string, flow: FlowScope | undefined): void {
   if (flow?.place !== 'workflow')
     throw new BadInputError(
       `"${name}" is inside a ${flow?.place === 'update' ? 'step' : (flow?.place ?? 'call')}. Use flow only in the workflow's method itself, and update(() => …) to change the state from a step`,

@@ -103,7 +103,7 @@ function mutatorsOf(value: object): readonly string[] {
 
 function refuseChange(): never {
   const error = changedCopy('Cannot change a frozen Map, Set or Date')
-  throw currentScope()?.mistake(error) ?? error
+  throw currentScope()?.supervisor?.mistake(error) ?? error
 }
 
 /** The engine's errors for a write to a frozen object have no code. */

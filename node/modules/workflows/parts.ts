@@ -1,5 +1,6 @@
 // How the code of a workflow runs on its live actor: in the executor, under a poison check, and past the indexes.
 
+import { encode } from '../../../checkpoint/records/codec.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { Work } from '../../../mesh/registry/types.ts'
 import type { Origin } from '../../api/running-call.ts'
@@ -11,6 +12,8 @@ import { type Invocation, type Outcome, versionOf } from '../../kernel/execute/e
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { sleep } from '../../ports/timing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
+import { Flows } from './flow.ts'
+import type { WorkflowHead } from './workflow-table.ts'
 
 /** How often a workflow that is quarantined asks whether its pause is over. */
 const QUARANTINE_POLL_MS = 1000
@@ -21,15 +24,20 @@ export interface Change {
   readonly taskQueue: readonly TaskQueueChange[]
 }
 
+/** What is blamed if code of that workflow ends its host. */
+export const blamedFor = ({ method, id }: WorkflowHead) => ({ method, args: encode(id) })
+
 /** Runs code of a workflow. Rejects if the executor is lost. */
 export async function invoke(
   { entry, executor, log }: CompanionParts,
-  work: Omit<Invocation, 'base' | 'scope'>,
+  work: Omit<Invocation, 'base' | 'scope' | 'extension'>,
   scope: Partial<CallScopeInit>,
 ): Promise<Outcome> {
   mark()
   const running = executor.run({
+    blamed: { method: work.method },
     ...work,
+    extension: Flows,
     base: versionOf(log),
     scope: { ...ownScope(entry.key), gate: () => log.whenDurable(log.sequence), ...scope },
   })

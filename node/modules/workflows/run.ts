@@ -61,8 +61,8 @@ import { sleep } from '../../ports/timing.ts'
 import { Attempt, type Ending, seedOfName } from './attempt.ts'
 import { Branches, type FlowBranch, type Fork } from './branches.ts'
 import { Fit, UNDEFINED, workflowFor } from './fit.ts'
-import type { BranchId, FlowRequest, NameRequest } from './flow-requests.ts'
-import { beginPoisonCheck, type Change, checked, invoke, NOTED } from './parts.ts'
+import { type BranchId, type FlowRequest, FlowScope, type NameRequest } from './flow-requests.ts'
+import { beginPoisonCheck, blamedFor, type Change, checked, invoke, NOTED } from './parts.ts'
 import type { Place } from './places.ts'
 import {
   cannotLose,
@@ -222,7 +222,12 @@ export class WorkflowRun {
     for (const { name, isRunning } of this.#steps.values()) if (isRunning) this.#suspects.add(name)
     // Also waits if it is new, so that the record that has started it is complete.
     this.#endPoisonCheck = await (isResumed
-      ? beginPoisonCheck(this.#parts, workOf(this.#work), this.#suspects.size > 0, () => !this.#isOver)
+      ? beginPoisonCheck(
+          this.#parts,
+          workOf(blamedFor(this.#head)),
+          this.#suspects.size > 0,
+          () => !this.#isOver,
+        )
       : undefined)
     if (needsConversion(info, this.#head.version) && info.allMethods.has(method)) await this.#convert()
     if (this.#isOver || this.isHeld) return this.#endPoisonCheck?.(false)
@@ -235,10 +240,10 @@ export class WorkflowRun {
     this.wake() // also if the code asks for nothing
     const outcome = await invoke(
       this.#parts,
-      { kind: 'workflow', method, workflow: id, args: encode([id, this.#head.args]) },
+      { kind: 'stateless', method, blamed: blamedFor(this.#head), args: encode([id, this.#head.args]) },
       {
         cancellation: this.#life,
-        flow: { place: 'workflow', ask: (request) => this.#hear(request) },
+        supervisor: new FlowScope('workflow', (request) => this.#hear(request)),
       },
     )
     this.#ending ??= outcome
@@ -254,7 +259,7 @@ export class WorkflowRun {
       const { id, method } = this.#head
       let converted: ReturnType<typeof convert>
       try {
-        converted = convertFor(services, entry, this.#work, convert)
+        converted = convertFor(services, entry, blamedFor(this.#head), convert)
       } catch {
         this.#phase = 'held'
         return this.#freeInherited()
@@ -330,11 +335,6 @@ export class WorkflowRun {
 
   get hasOverdue(): boolean {
     return this.#overdue.some(({ isAtWork }) => isAtWork)
-  }
-
-  /** What is blamed if code of this workflow ends its host. */
-  get #work(): { readonly method: string; readonly args: Uint8Array } {
-    return { method: this.#head.method, args: encode(this.#head.id) }
   }
 
   get #now(): number {
@@ -649,20 +649,16 @@ export class WorkflowRun {
       if (request.kind === 'mistake') mistake ??= { error: request.error, isMistake: true }
       return NOTED
     }
-    const { id, method } = this.#head
-    const work = { kind: 'write', method, workflow: id, closure, args: NO_ARGUMENTS } as const
-    const ran = await invoke(this.#parts, work, {
-      taskQueue,
-      seed,
-      flow: { place: 'turn', ask },
-    })
+    const blamed = blamedFor(this.#head)
+    const work = { kind: 'write', method: blamed.method, blamed, closure, args: NO_ARGUMENTS } as const
+    const ran = await invoke(this.#parts, work, { taskQueue, seed, supervisor: new FlowScope('turn', ask) })
     if (mistake !== undefined) return mistake
     if (kind !== 'turn' && 'result' in ran && Buffer.compare(ran.result, UNDEFINED) === 0) return undefined
     if ('result' in ran && ran.patches && !open.branch.isAwaited && (await this.#takes(open, ran.patches)))
       return { error: toFrame(mayHaveLost(name)), isMistake: true } // [only-awaited-waits-take]
     const [outcome, endClaim] = await checked(
       this.#parts,
-      this.#work,
+      blamed,
       ran,
       taskQueue.changes,
       () => !this.#isOver,
@@ -680,7 +676,7 @@ export class WorkflowRun {
     const look = await invoke(
       this.#parts,
       { kind: 'tracked', method: this.#head.method, closure: wait.closure, args: NO_ARGUMENTS },
-      { taskQueue: taskQueue.draft(undefined), flow: { place: 'turn', ask: () => NOTED } },
+      { taskQueue: taskQueue.draft(undefined), supervisor: new FlowScope('turn', () => NOTED) },
     )
     const changed = new Footprint()
     changed.addPatch(versionOf(log).copy.state, decodePatch(patches, services.makeRef)!)

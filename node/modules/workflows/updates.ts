@@ -19,7 +19,9 @@ import { difference, memberOf } from '../../kernel/draft/diff.ts'
 import { Draft } from '../../kernel/draft/draft.ts'
 import { plain } from '../../kernel/draft/draft-part.ts'
 import type { UnknownFields } from '../../kernel/draft/unknown-fields.ts'
+import type { ExtensionInit } from '../../kernel/execute/executor.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
+import { FlowScope, flowOf } from './flow-requests.ts'
 import { explainFrozen, storing } from './frozen-copies.ts'
 
 /** An attempt of a step. */
@@ -56,21 +58,16 @@ interface Batch {
 
 export class Updates {
   readonly #makeRef: MakeRef
-  readonly #frameOf: (error: unknown) => ErrorFrame
+  readonly #thrown: ExtensionInit['thrown']
   readonly #unknown: UnknownFields | undefined
   #newest: StateCopy
   #batch: Batch | undefined
 
-  constructor(
-    newest: StateCopy,
-    makeRef: MakeRef,
-    frameOf: (error: unknown) => ErrorFrame,
-    unknown: UnknownFields | undefined,
-  ) {
+  constructor({ copy, makeRef, thrown, unknown }: ExtensionInit) {
     this.#unknown = unknown
-    this.#newest = newest
+    this.#newest = copy
     this.#makeRef = makeRef
-    this.#frameOf = frameOf
+    this.#thrown = thrown
   }
 
   changed(newest: StateCopy): void {
@@ -91,7 +88,7 @@ export class Updates {
     this.#apply(effect, after)
     updates.push({ by, change, effect })
     by.isOver = effect.error !== undefined
-    if (!updaters.has(by)) void by.scope.flow!.ask({ kind: 'update' })
+    if (!updaters.has(by)) void flowOf(by.scope)!.ask({ kind: 'update' })
     updaters.add(by)
   }
 
@@ -127,19 +124,24 @@ export class Updates {
   #effectOf({ scope: step }: Updater, change: () => unknown, state: StateCopies): Effect {
     const draft = new Draft(state.newest, undefined, this.#unknown)
     const { lowWaterMarks, chain, deadline, owner, strayed } = step
-    const flow = { place: 'update', ask: step.flow!.ask } as const
+    const supervisor = new FlowScope('update', flowOf(step)!.ask)
     const unused = {
       id: undefined,
       taskQueue: undefined,
       cancellation: new Cancellation(),
       gate: async () => {},
     }
-    const scope = new CallScope({ ...unused, lowWaterMarks, chain, deadline, flow }, owner, draft, strayed)
+    const scope = new CallScope(
+      { ...unused, lowWaterMarks, chain, deadline, supervisor },
+      owner,
+      draft,
+      strayed,
+    )
     try {
       const fields = scope.run(() => storing(draft, () => fieldsIn(draft, change)))
       return { ...fields, patch: draft.finish() }
     } catch (error) {
-      return { ...DROPPED, error: this.#frameOf(explainFrozen(error)) }
+      return { ...DROPPED, error: this.#thrown('update', explainFrozen(error)) }
     } finally {
       scope.open = false
       draft.discard()
