@@ -75,15 +75,10 @@ const change: fc.Arbitrary<Change> = fc.oneof(
 
 const inSmallSlices: Slicing = { largeBytes: 0, sliceBytes: 30, pause: () => Promise.resolve() }
 const makeLog = (state: object, slicing?: Slicing) =>
-  new ActorLog({
-    life,
-    state,
-    calls: new CallTable(),
-    sequence: 0,
-    slicing,
-    isGone: () => false,
-    mark: () => {},
-  })
+  new ActorLog(
+    { state, calls: new CallTable(), sequence: 0 },
+    { life, slicing, isGone: () => false, mark: () => {} },
+  )
 
 const appending = (length: number, item: unknown) => encode([KEYS, [], 'list', [PIECES, [0, length, [item]]]])
 
@@ -207,14 +202,10 @@ describe('actor log', () => {
 
   test('[start-is-a-change]: a migrated state is a record, and not durable before that is acknowledged', async () => {
     let marked = 0
-    const log = new ActorLog({
-      life,
-      state: initial(),
-      calls: new CallTable(),
-      sequence: 4,
-      isGone: () => false,
-      mark: () => void marked++,
-    })
+    const log = new ActorLog(
+      { state: initial(), calls: new CallTable(), sequence: 4 },
+      { life, isGone: () => false, mark: () => void marked++ },
+    )
     log.migrate({ state: { list: [] }, version: 1, fields: [] })
     expect([marked, log.sequence, log.durable]).toEqual([1, 5, 4])
     expect(log.take(J)).toMatchObject([{ head: { kind: 'snapshot', sequence: 5 } }])
@@ -227,14 +218,10 @@ describe('actor log', () => {
     const started = () => {
       let marked = 0
       const state = initial()
-      const log = new ActorLog({
-        life,
-        state,
-        calls: new CallTable(),
-        sequence: 0,
-        isGone: () => false,
-        mark: () => void marked++,
-      })
+      const log = new ActorLog(
+        { state, calls: new CallTable(), sequence: 0 },
+        { life, isGone: () => false, mark: () => void marked++ },
+      )
       void log.writeSnapshot().catch(() => {})
       log.take(J)
       log.acknowledged(1, J, 0)
@@ -312,8 +299,8 @@ describe('actor log', () => {
 
   test('[rewrite-after-roll] a roll asks for one snapshot, and only if records of that journal are not acknowledged', () => {
     let marks = 0
-    const options = { life, state: initial(), calls: new CallTable(), sequence: 0, isGone: () => false }
-    const log = new ActorLog({ ...options, mark: () => void marks++ })
+    const contents = { state: initial(), calls: new CallTable(), sequence: 0 }
+    const log = new ActorLog(contents, { life, isGone: () => false, mark: () => void marks++ })
     const next = logKey('next')
     const marksOf = (journal: typeof J): number => {
       marks = 0
@@ -423,8 +410,8 @@ describe('actor log', () => {
   ])(
     'deltas are worth a snapshot only if they leave garbage: a state that %s',
     (_, patchesOf, hasGarbage) => {
-      const options = { life, calls: new CallTable(), sequence: 0, isGone: () => false, mark: () => {} }
-      const log = new ActorLog({ ...options, state: initial(), smallBytes: 0 })
+      const contents = { state: initial(), calls: new CallTable(), sequence: 0 }
+      const log = new ActorLog(contents, { life, isGone: () => false, mark: () => {}, smallBytes: 0 })
       void log.writeSnapshot()
       const records = [...log.take(J)]
       for (let n = 0; n < 100; n++)

@@ -113,8 +113,11 @@ interface Making {
   parts: readonly Uint8Array[] | undefined
 }
 
-type First = Omit<StoredState, 'state'> &
-  Pick<SnapshotBody, 'calls' | 'keys'> & { readonly copy: StateCopy; readonly tags: Tags | undefined }
+interface First {
+  readonly copy: StateCopy
+  readonly tables: Omit<SnapshotBody, 'state'>
+  readonly tags: Tags | undefined
+}
 
 interface Waiter {
   readonly sequence: number
@@ -122,10 +125,8 @@ interface Waiter {
   readonly reject: (error: unknown) => void
 }
 
-export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt' | 'changedAt'> {
-  readonly life: ActorEpoch
-  /** What to halt if an invariant is broken, or a record cannot be made. */
-  readonly owner?: Stoppable
+/** What a log begins with: the result of a replay, or the first state of a new actor. */
+export interface LogContents extends Pick<Tags, 'absence' | 'endedAt' | 'changedAt'> {
   readonly state: object
   /** Version of the class that the state belongs to. Default 0. */
   readonly version?: number
@@ -146,12 +147,18 @@ export interface ActorLogOptions extends Pick<Tags, 'absence' | 'endedAt' | 'cha
   /** The records that were restored, and their weight. With them, the next record may be a delta. */
   readonly written?: Link
   readonly chain?: Chain
+  /** About the size of the encoded state, if it is known. */
+  readonly bytes?: number
+}
+
+export interface ActorLogOptions {
+  readonly life: ActorEpoch
+  /** What to halt if an invariant is broken, or a record cannot be made. */
+  readonly owner?: Stoppable
   /** A snapshot up to this size is small [snapshot-or-base-first]. Default: all are. */
   readonly smallBytes?: number | undefined
   /** How a delta names the end of that chain. Undefined if nothing may build on it. */
   readonly baseOf?: (last: Link) => Base | undefined
-  /** About the size of the encoded state, if it is known. */
-  readonly bytes?: number
   /** Default: every snapshot is made at once. */
   readonly slicing?: Slicing | undefined
   /** Whether a caller is refused for ever, so that its results need not be kept. */
@@ -203,22 +210,7 @@ export class ActorLog implements RecordSource {
   #tally: { readonly tally: Tally | undefined; readonly sequence: number } | undefined
   /** The `wakeAt` of the newest record that was taken. */
   #wakeAtWritten: number | undefined
-  readonly #options: Pick<
-    ActorLogOptions,
-    | 'life'
-    | 'owner'
-    | 'isGone'
-    | 'makeRef'
-    | 'mark'
-    | 'slicing'
-    | 'onChange'
-    | 'observe'
-    | 'count'
-    | 'staysAwake'
-    | 'ordinalOf'
-    | 'smallBytes'
-    | 'baseOf'
-  >
+  readonly #options: ActorLogOptions
   readonly #copies: StateCopies
   #version: number
   #fields: readonly string[]
@@ -252,49 +244,28 @@ export class ActorLog implements RecordSource {
   /** Record 1, whose state is held until it is taken. */
   #first: First | undefined
 
-  constructor(options: ActorLogOptions) {
-    const {
-      state,
-      version = 0,
-      fields = [],
-      calls,
-      taskQueue,
-      sequence,
-      unrecorded,
-      keys,
-      written,
-      chain = new Chain(0),
-      init,
-      wakeAt,
-      absence,
-      endedAt,
-      changedAt = 0,
-      bytes = 0,
-      ...rest
-    } = options
-    this.#options = rest // without the first state, which would stay in memory
-    this.calls = calls
-    this.taskQueue = taskQueue ?? new TaskQueue()
-    this.unrecorded = unrecorded
-    this.keys = keys
-    this.#init = init
-    this.#absence = absence
-    this.#endedAt = endedAt
-    this.#changedAt = changedAt
-    this.wakeAt = wakeAt
-    this.#wakeAtWritten = wakeAt
-    this.#copies = new StateCopies(state)
-    this.#version = version
-    this.#fields = fields
-    this.#sequence = sequence
+  constructor(contents: LogContents, options: ActorLogOptions) {
+    const { sequence, written } = contents
+    this.#options = options
+    this.calls = contents.calls
+    this.taskQueue = contents.taskQueue ?? new TaskQueue()
+    this.unrecorded = contents.unrecorded
+    this.keys = contents.keys
+    this.#init = contents.init
+    this.#absence = contents.absence
+    this.#endedAt = contents.endedAt
+    this.#changedAt = contents.changedAt ?? 0
+    this.wakeAt = this.#wakeAtWritten = contents.wakeAt
+    this.#copies = new StateCopies(contents.state)
+    this.#version = contents.version ?? 0
+    this.#fields = contents.fields ?? []
+    this.#sequence = this.#durable = this.#asked = sequence
     this.#changed = Math.max(sequence, 1)
-    this.#durable = sequence
-    this.#asked = sequence
-    this.#stateBytes = bytes
+    this.#stateBytes = contents.bytes ?? 0
     this.#unrecordedWritten = this.unrecorded?.changes ?? 0
-    this.#chain = chain
+    this.#chain = contents.chain ?? new Chain(0)
     this.#end = new ChainEnd(written)
-    if (written?.epoch === rest.life.epoch && rest.baseOf?.(written)) this.#journal = written.journal
+    if (written?.epoch === options.life.epoch && options.baseOf?.(written)) this.#journal = written.journal
   }
 
   /** The next change alters it in place. To read it for longer, hold {@link copy}. */
@@ -379,19 +350,19 @@ export class ActorLog implements RecordSource {
     return this.#end.isSettled
   }
   /** [snapshot-or-base-first] */
-  get isSmall(): boolean {
+  get #isSmall(): boolean {
     return this.#chain.snapshotBytes <= (this.#options.smallBytes ?? Number.POSITIVE_INFINITY)
   }
   /** If it goes on like this, the next journal gets a snapshot anyway. */
   get rewritesSoon(): boolean {
-    return this.isSmall || (this.#isRecent && (this.#wasShortLived || this.#chain.isHalfSpent))
+    return this.#isSmall || (this.#isRecent && (this.#wasShortLived || this.#chain.isHalfSpent))
   }
   get #isRecent(): boolean {
     return this.written?.before?.before === undefined
   }
   /** A snapshot would cost less than it saves the next load. */
   get isScattered(): boolean {
-    return this.isSmall && (this.written?.blocks.length ?? 0) > MOST_BLOCKS
+    return this.#isSmall && (this.written?.blocks.length ?? 0) > MOST_BLOCKS
   }
 
   /** Whether the newest record is acknowledged, and says when the actor has to wake [record-says-when-due]. */
@@ -454,7 +425,7 @@ export class ActorLog implements RecordSource {
       change.patches,
       this.#options.makeRef,
       this.#stateBytes,
-      this.isSmall ? undefined : this.#chain,
+      this.#isSmall ? undefined : this.#chain,
     )
     this.#stateBytes += change.patches.length
     if (patches !== undefined) this.#revision++
@@ -498,7 +469,7 @@ export class ActorLog implements RecordSource {
     this.#version = version
     this.#init = init
     this.#revision++
-    if (patches === undefined || this.isSmall) {
+    if (patches === undefined || this.#isSmall) {
       this.#copies.replace(state)
       this.#push({ sequence, kind: 'snapshot' })
     } else {
@@ -543,7 +514,7 @@ export class ActorLog implements RecordSource {
     const oldest = linksOf(end.last).find(goes)
     if (oldest === undefined && this.#sequence > 0) return this.whenDurable(this.#sequence)
     const kept = oldest?.before
-    if (kept === undefined || this.isSmall || this.#options.baseOf?.(kept) === undefined)
+    if (kept === undefined || this.#isSmall || this.#options.baseOf?.(kept) === undefined)
       return this.writeSnapshot()
     const restate = (): void => {
       check()
@@ -563,7 +534,7 @@ export class ActorLog implements RecordSource {
   /** Adds a record without a change. */
   #pushUpkeep(kind: 'snapshot' | 'handOver'): void {
     const sequence = this.#sequence + 1
-    if (this.isSmall) return this.#push({ sequence, kind })
+    if (this.#isSmall) return this.#push({ sequence, kind })
     const answers = this.wakeAt === undefined ? undefined : this.unrecorded
     answers?.forget(this.#options.isGone)
     const unrecorded = answers?.changes === this.#unrecordedWritten ? undefined : answers?.toData()
@@ -656,7 +627,7 @@ export class ActorLog implements RecordSource {
   /** The changes as deltas that build on another journal or epoch. Undefined if it has to be a snapshot. */
   #newLink(pending: readonly Pending[], journal: LogKey): readonly EncodedRecord[] | undefined {
     const { last } = this.#end
-    if (last === undefined || this.isSmall || this.#chain.isTooScatteredWith(linksOf(last).length + 1))
+    if (last === undefined || this.#isSmall || this.#chain.isTooScatteredWith(linksOf(last).length + 1))
       return undefined
     const base = this.#options.baseOf?.(last)
     if (base === undefined) return undefined
@@ -674,7 +645,7 @@ export class ActorLog implements RecordSource {
    * change is pending, or a single snapshot is cheaper.
    */
   #fromFirst(
-    { copy: { state }, version, fields, calls, keys, tags }: First,
+    { copy: { state }, tables, tags }: First,
     pending: readonly Pending[],
     journal: LogKey,
   ): readonly EncodedRecord[] | undefined {
@@ -682,15 +653,6 @@ export class ActorLog implements RecordSource {
     if (pending.length === 1 || this.#stateBytes >= (slicing?.largeBytes ?? Number.POSITIVE_INFINITY))
       return undefined
     const head: RecordHead = { ...life, sequence: 1, kind: 'snapshot' }
-    const tables = {
-      calls,
-      keys,
-      taskQueue: new TaskQueue().toData(),
-      unrecorded: undefined,
-      version,
-      fields,
-      init: this.init,
-    }
     const body = encodeSnapshot({ state: encode(state), ...tables })
     const snapshot: Snapshot = { head, unrecorded: this.unrecorded ? -1 : 0, folded: [], tags }
     this.#wrote(snapshot, body.length, journal)
@@ -725,15 +687,7 @@ export class ActorLog implements RecordSource {
       folded: foldedOf(pending),
       tags: this.#tags(),
     }
-    const tables = {
-      calls: this.calls.toData(),
-      taskQueue: this.taskQueue.toData(),
-      unrecorded,
-      version: this.#version,
-      fields: this.#fields,
-      keys: this.keys?.toData(),
-      init: this.init,
-    }
+    const tables = this.#tables(unrecorded)
     if (slicing !== undefined && Math.max(this.#stateBytes, this.keys?.bytes ?? 0) >= slicing.largeBytes) {
       const copy = this.copy.hold() // [consistent-sliced-snapshot]
       void this.#make(snapshot, { state: copy.state, ...tables }, slicing)
@@ -774,6 +728,19 @@ export class ActorLog implements RecordSource {
     }
     this.#taken(last.sequence)
     return [made, ...deltas]
+  }
+
+  /** What a snapshot has besides the state. */
+  #tables(unrecorded: CallTableData | undefined): First['tables'] {
+    return {
+      calls: this.calls.toData(),
+      taskQueue: this.taskQueue.toData(),
+      unrecorded,
+      version: this.#version,
+      fields: this.#fields,
+      keys: this.keys?.toData(),
+      init: this.init,
+    }
   }
 
   #tags(): Tags | undefined {
@@ -830,7 +797,7 @@ export class ActorLog implements RecordSource {
     // If a hand-over record was cut off, its replacement is a hand-over record, too.
     const kind = this.#isHandedOver ? 'handOver' : 'snapshot'
     this.#journal = undefined
-    if (!this.isSmall && this.#making === undefined && this.written !== undefined) {
+    if (!this.#isSmall && this.#making === undefined && this.written !== undefined) {
       if (this.#pending.length === 0) this.#pushUpkeep(kind)
       return
     }
@@ -849,14 +816,7 @@ export class ActorLog implements RecordSource {
     if (item.kind === 'handOver') this.#isHandedOver = true
     this.#sequence = item.sequence
     if (item.sequence === 1 && item.change === undefined)
-      this.#first = {
-        copy: this.copy.hold(),
-        version: this.#version,
-        fields: this.#fields,
-        calls: this.calls.toData(),
-        keys: this.keys?.toData(),
-        tags: this.#tags(),
-      }
+      this.#first = { copy: this.copy.hold(), tables: this.#tables(undefined), tags: this.#tags() }
     this.#pending.push(item)
     if (!deferred) return this.#ask()
     this.#pendingBytes += sizeOf(item)
@@ -900,7 +860,7 @@ export class ActorLog implements RecordSource {
       const body = isFirst ? encodeDelta({ ...delta, restated: this.#end.tail }) : text
       const note = asDelta ? upkeepNote(kind) : method || undefined
       records.push({ head, body, note, tags: isFirst ? { ...tags, base } : tags })
-      if (!this.isSmall) texts.push([sequence, text])
+      if (!this.#isSmall) texts.push([sequence, text])
       bytes += text.length
     }
     if (this.#chain.isTooLongWith(records.length, bytes)) return undefined

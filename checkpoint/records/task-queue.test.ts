@@ -57,15 +57,10 @@ const change: fc.Arbitrary<TaskQueueChange> = fc.oneof(
 )
 
 const makeLog = (): ActorLog =>
-  new ActorLog({
-    life,
-    state: {},
-    calls: new CallTable(),
-    taskQueue: new TaskQueue(),
-    sequence: 0,
-    isGone: () => false,
-    mark: () => {},
-  })
+  new ActorLog(
+    { state: {}, calls: new CallTable(), taskQueue: new TaskQueue(), sequence: 0 },
+    { life, isGone: () => false, mark: () => {} },
+  )
 
 const contentsOf = (queue: TaskQueue) => [
   [...queue.sends(), ...queue.alarms(), ...queue.calls()],

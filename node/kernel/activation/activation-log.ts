@@ -4,7 +4,7 @@
 // - [no-segment-skipped] A name is absent only if all segments of its shard say so. An unreadable one blocks the load.
 
 import { isError } from '../../../checkpoint/realms.ts'
-import { ActorLog, type ActorLogOptions } from '../../../checkpoint/records/actor-log.ts'
+import { ActorLog, type ActorLogOptions, type LogContents } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
 import { type Link, linksOf } from '../../../checkpoint/records/links.ts'
@@ -47,8 +47,6 @@ export interface Saved {
   /** Records beyond that. */
   readonly unsaved: number
 }
-
-type Contents = Omit<ActorLogOptions, 'life' | 'isGone' | 'mark'>
 
 export class ActivationLog {
   /** Its incarnation is that of the log. */
@@ -245,7 +243,7 @@ export class ActivationLog {
     this.entry = { ...this.entry, incarnation: log.incarnation }
   }
 
-  #make(incarnation: number, contents: Contents): ActorLog {
+  #make(incarnation: number, contents: LogContents): ActorLog {
     const { services } = this.#init
     const { entry } = this
     const { isGone, makeRef } = services
@@ -253,9 +251,8 @@ export class ActivationLog {
     contents.unrecorded?.forget(isGone)
     // A backup leaves out all that came before their last snapshot [backup-omits-deleted].
     const isAlwaysWhole = isTombstone(contents) || entry.key === DEAD_LETTERS
-    return new ActorLog({
-      ...contents,
-      taskQueue: contents.taskQueue ?? new TaskQueue(services.sections),
+    const taskQueue = contents.taskQueue ?? new TaskQueue(services.sections)
+    const options: ActorLogOptions = {
       life: { actor: entry.key, incarnation, epoch: entry.epoch },
       owner: this.#init.owner,
       slicing: services.slicing,
@@ -269,7 +266,8 @@ export class ActivationLog {
       staysAwake: this.#init.staysAwake,
       onChange: services.onChange,
       observe: (log) => services.ranges?.observe(entry.key, log),
-    })
+    }
+    return new ActorLog({ ...contents, taskQueue }, options)
   }
 
   async #load(): Promise<void> {

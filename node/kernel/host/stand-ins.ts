@@ -247,16 +247,20 @@ class StandIn {
       lost: (_executor, cause) => this.end(lost(cause)),
       strayed: (error) => services.strayed(entry, error),
     })
-    const log = new ActorLog({
-      life: { actor: entry.key, incarnation: entry.incarnation, epoch: entry.epoch },
-      state: decodeUser(executor.initial, makeRef) as object,
-      calls: new CallTable(),
-      taskQueue: new TaskQueue(services.sections),
-      sequence: 0,
-      isGone,
-      makeRef,
-      mark: NO_JOURNAL.mark,
-    })
+    const log = new ActorLog(
+      {
+        state: decodeUser(executor.initial, makeRef) as object,
+        calls: new CallTable(),
+        taskQueue: new TaskQueue(services.sections),
+        sequence: 0,
+      },
+      {
+        life: { actor: entry.key, incarnation: entry.incarnation, epoch: entry.epoch },
+        isGone,
+        makeRef,
+        mark: NO_JOURNAL.mark,
+      },
+    )
     await executor.begin(versionOf(log), true)
     if (this.isOver) return executor.end()
     const failed = (cause: string): void => this.end(lost(cause))

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { ActorLog, type ActorLogOptions } from '../../../../checkpoint/records/actor-log.ts'
+import { ActorLog, type LogContents } from '../../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { JournalInventory } from '../../../../checkpoint/records/journal-inventory.ts'
@@ -163,9 +163,8 @@ class Stage {
     return journal
   }
 
-  #logOf(contents: Omit<ActorLogOptions, 'life' | 'isGone' | 'mark'>): ActorLog {
-    return new ActorLog({
-      ...contents,
+  #logOf(contents: LogContents): ActorLog {
+    return new ActorLog(contents, {
       life: { ...identity, epoch: this.epoch },
       smallBytes: 0,
       baseOf: ({ journal, epoch, sequence }) => [Number(journal), epoch, sequence],
