@@ -749,13 +749,13 @@ export class ActorLog implements RecordSource {
     const wakeAt = this.wakeAt ?? (isBusy ? undefined : wakeTimeOf(taskQueue.dueAt)) // [record-says-when-due]
     const tally = this.#tally && this.#durable < this.#tally.sequence ? this.#tally.tally : undefined
     if ((wakeAt ?? tally ?? absence ?? changedAt) === undefined && !isHalted) return undefined
-    const hasWorkflows = wakeAt !== undefined && taskQueue.sections.dueAt !== undefined
+    const hasWaitingWork = wakeAt !== undefined && taskQueue.sections.dueAt !== undefined
     return {
       wakeAt,
       tally,
       absence,
       endedAt,
-      ...(hasWorkflows && { hasWorkflows }),
+      ...(hasWaitingWork && { hasWaitingWork }),
       ...(isHalted && { isHalted }),
       ...(changedAt && { changedAt }),
     }

@@ -152,7 +152,7 @@ export class JournalInventory {
       if (blocks === undefined) continue
       if (blocks.at(-1) !== mark.block) blocks.push(mark.block)
       if (!mark.beginsLink) continue
-      const { incarnation, epoch, sequence, wakeAt, hasWorkflows, isHalted, absence, endedAt } = last
+      const { incarnation, epoch, sequence, wakeAt, hasWaitingWork, isHalted, absence, endedAt } = last
       traces.push({
         incarnation,
         epoch,
@@ -160,7 +160,7 @@ export class JournalInventory {
         blocks: blocks.reverse(),
         wakeAt,
         ...(mark.base && { base: mark.base }),
-        ...(hasWorkflows && { hasWorkflows }),
+        ...(hasWaitingWork && { hasWaitingWork }),
         ...(isHalted && { isHalted }),
         ...(absence && { absence, endedAt }),
       })
@@ -190,7 +190,7 @@ export class JournalInventory {
     return this.#marks.of(actor, length).flatMap(({ tally }) => (tally ? [tally] : []))
   }
 
-  /** Includes each name with a trace that is ever due, or has workflows. Most names have none. */
+  /** Includes each name with a trace that is ever due, or has waiting work. Most names have none. */
   mayBeDue(): Iterable<ActorKey> {
     return this.#mayBeDue
   }
@@ -230,7 +230,7 @@ export class JournalInventory {
       for (const entry of isOnwards ? entries : entries.toReversed())
         this.#marks.add(entry, block, isOnwards ? 'newest' : 'oldest')
       for (const [n, { actor, tags }] of entries.entries())
-        if ((tags?.wakeAt !== NEVER || tags.hasWorkflows) && !isContinued(entries[n]!, entries[n + 1]))
+        if ((tags?.wakeAt !== NEVER || tags.hasWaitingWork) && !isContinued(entries[n]!, entries[n + 1]))
           this.#mayBeDue.add(actor)
     }
     return true

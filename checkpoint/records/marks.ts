@@ -18,7 +18,7 @@ const NONE = -1
 // The bits of one column. The absence is above them.
 const BEGINS_LINK = 1
 const ENDS_RECORD = 2
-const WORKFLOWS = 4
+const WAITING_WORK = 4
 const HALTED = 8
 const ABSENCE_SHIFT = 4
 
@@ -86,7 +86,7 @@ export class Marks {
 const flagsOf = ({ kind, part, parts, tags }: BlockEntry): number =>
   (beginsLink({ kind, part, tags }) ? BEGINS_LINK : 0) |
   (part >= parts - 1 ? ENDS_RECORD : 0) |
-  (tags?.hasWorkflows ? WORKFLOWS : 0) |
+  (tags?.hasWaitingWork ? WAITING_WORK : 0) |
   (tags?.isHalted ? HALTED : 0) |
   ((tags?.absence ? ABSENCES.indexOf(tags.absence) + 1 : 0) << ABSENCE_SHIFT)
 
@@ -100,7 +100,7 @@ function markAt(chunk: Float64Array, at: number): Mark {
     sequence: chunk[at + 4]!,
     beginsLink: (flags & BEGINS_LINK) > 0,
     endsRecord: (flags & ENDS_RECORD) > 0,
-    hasWorkflows: (flags & WORKFLOWS) > 0,
+    hasWaitingWork: (flags & WAITING_WORK) > 0,
     isHalted: (flags & HALTED) > 0,
     absence: absence === 0 ? undefined : ABSENCES[absence - 1],
     wakeAt: given(chunk[at + 6]!),

@@ -99,8 +99,8 @@ export const beginsLink = ({ kind, part, tags }: Pick<BlockEntry, 'kind' | 'part
 export interface Tags {
   /** The actor has nothing to do before this time of the wall clock, unless it is called. */
   readonly wakeAt?: number | undefined
-  /** The actor is passivated, and has waiting workflows. */
-  readonly hasWorkflows?: boolean | undefined
+  /** The actor is passivated, and work waits in a section of its task queue, perhaps without a due time (sections.ts). */
+  readonly hasWaitingWork?: boolean | undefined
   /** The actor has just been created or deleted. */
   readonly tally?: Tally | undefined
   readonly absence?: Absence | undefined
@@ -429,12 +429,12 @@ function lineOf(record: RecordPart): HeaderLine {
     bytes.length,
   ]
   if (tags !== undefined) {
-    const { wakeAt = null, tally = null, hasWorkflows = null, absence = null, endedAt = null } = tags
+    const { wakeAt = null, tally = null, hasWaitingWork = null, absence = null, endedAt = null } = tags
     line.push(
       note ?? null,
       wakeAt,
       tally,
-      hasWorkflows,
+      hasWaitingWork,
       absence,
       endedAt,
       tags.isHalted ?? null,
@@ -549,7 +549,7 @@ export function readHeader(block: Uint8Array): readonly BlockEntry[] {
       note,
       wakeAt,
       tally,
-      hasWorkflows,
+      hasWaitingWork,
       absence,
       endedAt,
       isHalted,
@@ -573,7 +573,7 @@ export function readHeader(block: Uint8Array): readonly BlockEntry[] {
           : {
               wakeAt: wakeAt ?? undefined,
               tally: tally ?? undefined,
-              hasWorkflows: hasWorkflows ?? undefined,
+              hasWaitingWork: hasWaitingWork ?? undefined,
               absence: absence ?? undefined,
               endedAt: endedAt ?? undefined,
               ...(isHalted && { isHalted }),

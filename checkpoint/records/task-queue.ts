@@ -286,6 +286,7 @@ export type TaskQueueData = readonly [last: number, changes: readonly TaskQueueC
 const name = text()
 /** Not only finite ones: a sum of very long intervals may be infinite. */
 const time = where<number>((value) => typeof value === 'number', 'a time')
+const trueIfSet = optional(oneOf(true))
 const trace = optional(record(name, name))
 const origin = object<Origin>({
   from: optional(text<ActorKey>()),
@@ -329,17 +330,11 @@ const progress = object<Progress>({
   seedId: text(MAX_SEED_ID),
   call: callId,
   deadline: optional(time),
-  dropsResult: optional(oneOf(true)),
+  dropsResult: trueIfSet,
   ofAlarm: optional((value) => taskQueueChange(value)),
-  isReplaced: optional(oneOf(true)),
+  isReplaced: trueIfSet,
 })
-const callExtras = [
-  optional(callId),
-  optional(oneOf(true)),
-  optional(count),
-  optional(progress),
-  optional(flag),
-]
+const callExtras = [optional(callId), trueIfSet, optional(count), optional(progress), optional(flag)]
 const prepared = object<PreparedEntry>({
   attempt: name,
   primary: text<ActorKey>(),
@@ -379,15 +374,9 @@ export const taskQueueData = tuple<TaskQueueData>(number, list(taskQueueChange))
 export const ending = <Extras extends object>(extras: Extras): [] | [Extras] =>
   Object.values(extras).every((value) => value === undefined) ? [] : [extras]
 
-export const sendLine = ({ n, target, incarnation, method, args, init, ...extras }: SendEntry): SendLine => [
-  n,
-  target,
-  incarnation,
-  method,
-  args,
-  init,
-  ...ending(extras),
-]
+export function sendLine({ n, target, incarnation, method, args, init, ...extras }: SendEntry): SendLine {
+  return [n, target, incarnation, method, args, init, ...ending(extras)]
+}
 
 const NO_SECTIONS: readonly SectionType[] = []
 const NO_DECISIONS: readonly Decision[] = []
@@ -543,8 +532,7 @@ export class TaskQueue {
         break
       }
       case 'answered':
-        this.#dropSend(change[1])
-        break
+        return this.#dropSend(change[1])
       case 'set': {
         const [, id, at, every, method, args, drawn, extras] = change
         this.#dropAlarm(id) // the newest comes last
@@ -570,8 +558,7 @@ export class TaskQueue {
         break
       }
       case 'gone':
-        this.#dropAlarm(change[1])
-        break
+        return this.#dropAlarm(change[1])
       case 'entered': {
         const [, id, n, key, method, args, until, seed, by, ofStep, version, ...ofSnapshot] = change
         const [progress = this.call(id)?.progress, isInterrupted = false] = ofSnapshot

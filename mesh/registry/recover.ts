@@ -155,12 +155,12 @@ function cutSegments(table: RegistryTable): ReadonlyMap<ActorKey, readonly Journ
   return cut
 }
 
-/** After a loss, older records may be the newest again, so their timers are due again, and their workflows wait. */
+/** After a loss, older records may be the newest again, so their timers are due again, and their work waits again. */
 export const withLoss = (shard: ShardEntry, shared: (segment: Segment) => Segment): ShardEntry => ({
   ...shard,
   losses: (shard.losses ?? 0) + 1,
   segments: shard.segments.map(({ dueFrom: _, ...segment }) =>
-    shared({ ...segment, ...(segment.survey && { survey: 'workflows' }) }),
+    shared({ ...segment, ...(segment.survey && { survey: 'waiting' }) }),
   ),
 })
 

@@ -14,7 +14,7 @@ const segment = fc
       epoch: fc.constantFrom(0, 1, 2, Number.MAX_SAFE_INTEGER),
       length: fc.nat(1),
       dueFrom: fc.nat(1),
-      survey: fc.constantFrom('plain', 'workflows'),
+      survey: fc.constantFrom('plain', 'waiting'),
     },
     { requiredKeys: ['place', 'epoch', 'length'] },
   )

@@ -112,8 +112,8 @@ export interface Segment {
   readonly ordinal: number
   /** Cold segments only: all its actors that were due before this time have newer records elsewhere. */
   readonly dueFrom?: number | undefined
-  /** Set once an owner has counted a cold segment's actors. `workflows`: some of them may have workflows that wait. */
-  readonly survey?: 'plain' | 'workflows'
+  /** Set once an owner has counted a cold segment's actors. `waiting`: some of them may sleep with work that waits. */
+  readonly survey?: 'plain' | 'waiting'
 }
 
 /** Actors of one type that have one owner, and move together (shards.ts). */

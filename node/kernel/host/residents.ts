@@ -106,7 +106,7 @@ export class Residents {
   *withWorkflows(): Generator<ActorKey> {
     for (const { awake, passive } of this.#tenures.values()) {
       for (const [key, { log }] of awake) if (log.now?.taskQueue.sections.size) yield key
-      for (const [key, { hasWorkflows }] of passive) if (hasWorkflows) yield key
+      for (const [key, { hasWaitingWork }] of passive) if (hasWaitingWork) yield key
     }
   }
 

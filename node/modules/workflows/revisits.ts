@@ -19,7 +19,7 @@ const PAGE = 64
 type Visit = () => Promise<void>
 
 const needsRevisit = ({ newest, shard }: Pick<Resident, 'newest' | 'shard'>): boolean =>
-  newest?.hasWorkflows === true && newest.segment.epoch < shard.epoch
+  newest?.hasWaitingWork === true && newest.segment.epoch < shard.epoch
 
 export class Revisits {
   readonly #init: HostParts

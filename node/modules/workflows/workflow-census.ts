@@ -160,7 +160,7 @@ export class WorkflowCensus {
       }
     const found = { shard, record: `${last.incarnation} ${last.sequence}`, isInSegment: newest !== undefined }
     if (before?.record === found.record) return { ...found, workflows: before.workflows }
-    if (last.absence || (newest?.wakeAt !== undefined && !newest.hasWorkflows))
+    if (last.absence || (newest?.wakeAt !== undefined && !newest.hasWaitingWork))
       return { ...found, workflows: [] }
     const { taskQueue, bytes } = await restore(
       this.#init,

@@ -225,7 +225,7 @@ export const commands: Variants<Command, 'kind'> = {
   surveyed: {
     journal: log,
     dueFrom: count,
-    survey: optional(oneOf('plain', 'workflows')),
+    survey: optional(oneOf('plain', 'waiting')),
     shards: list(object<Item<'surveyed'>>({ ...shardEpoch, losses: count }), MANY),
   },
   shard: { actor: singleActor, owner: nullable(boot) },

@@ -357,7 +357,7 @@ export class Compactor {
         kind: 'surveyed',
         journal: journal.key,
         dueFrom: first?.[0] ?? NEVER,
-        survey: waiting.length > 0 ? 'workflows' : 'plain',
+        survey: waiting.length > 0 ? 'waiting' : 'plain',
         shards: shards
           .slice(from, from + SHARDS_PER_COMMAND)
           .map(({ key: shard, epoch, losses = 0 }) => ({ shard, epoch, losses })),

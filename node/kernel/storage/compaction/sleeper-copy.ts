@@ -33,6 +33,6 @@ export async function restateSleeper(
     const base = side.baseOf(actor, kept)
     return base && { head, body, note: upkeepNote('snapshot'), tags: { ...tags, changedAt, base } }
   })
-  const { wakeAt, absence, endedAt, isHalted, hasWorkflows } = read.tags
-  return link && { ...life, ...link, before: kept, wakeAt, absence, endedAt, isHalted, hasWorkflows }
+  const { wakeAt, absence, endedAt, isHalted, hasWaitingWork } = read.tags
+  return link && { ...life, ...link, before: kept, wakeAt, absence, endedAt, isHalted, hasWaitingWork }
 }

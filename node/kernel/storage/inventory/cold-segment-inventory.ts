@@ -4,7 +4,7 @@
 //
 //     n <name>                     its traces in all cold segments, so one read finds an actor among any number of them
 //     j <ordinal> <name>           all blocks of that cold segment with records of the name, and their contents
-//     t <ordinal> <time> <name>    it is due then; with the time NEVER: it has workflows that wait
+//     t <ordinal> <time> <name>    it is due then; with the time NEVER: it has work that waits (`hasWaitingWork`)
 //     a <ordinal>                  the cold segment's key and length, and whether its rows are complete
 //     s <ordinal>                  its summary
 //
@@ -67,7 +67,7 @@ export const dueOf = ({ wakeAt, blocks }: Trace): number => wakeAt ?? blocks.at(
 /** The times under which an actor is listed. */
 export const timesOf = (trace: Trace): readonly number[] => [
   ...(dueOf(trace) === NEVER ? [] : [dueOf(trace)]),
-  ...(trace.hasWorkflows ? [NEVER] : []),
+  ...(trace.hasWaitingWork ? [NEVER] : []),
 ]
 
 /** The shards that have records in a journal, each with its last tallies there. */
@@ -86,7 +86,7 @@ type TraceLine = [
   wakeAt: number | null,
   absence: Absence | null,
   endedAt: number | null,
-  hasWorkflows: boolean,
+  hasWaitingWork: boolean,
   isHalted: boolean,
   base: Base | null,
 ]
@@ -217,7 +217,7 @@ function rowOf(actor: ActorKey, traces: readonly PlacedTrace[]): Change {
       wakeAt = null,
       absence = null,
       endedAt = null,
-      hasWorkflows = false,
+      hasWaitingWork = false,
       isHalted = false,
       base = null,
     }): TraceLine => [
@@ -229,7 +229,7 @@ function rowOf(actor: ActorKey, traces: readonly PlacedTrace[]): Change {
       wakeAt,
       absence,
       endedAt,
-      hasWorkflows,
+      hasWaitingWork,
       isHalted,
       base,
     ],
@@ -250,7 +250,7 @@ const tracesIn = (value: Uint8Array | undefined): readonly PlacedTrace[] =>
           wakeAt,
           absence,
           endedAt,
-          hasWorkflows,
+          hasWaitingWork,
           isHalted,
           base,
         ]) => ({
@@ -261,7 +261,7 @@ const tracesIn = (value: Uint8Array | undefined): readonly PlacedTrace[] =>
           blocks,
           wakeAt: wakeAt ?? undefined,
           ...(absence && { absence, endedAt: endedAt ?? undefined }),
-          ...(hasWorkflows && { hasWorkflows }),
+          ...(hasWaitingWork && { hasWaitingWork }),
           ...(isHalted && { isHalted }),
           ...(base && { base }),
         }),

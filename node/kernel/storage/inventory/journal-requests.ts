@@ -44,7 +44,7 @@ const trace = object<PlacedTrace>({
   sequence: count,
   blocks: blockNumbers,
   wakeAt: optional(count),
-  hasWorkflows: optional(flag),
+  hasWaitingWork: optional(flag),
   isHalted: optional(flag),
   absence: optional(absence),
   endedAt: optional(count),

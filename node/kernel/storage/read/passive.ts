@@ -8,7 +8,7 @@ import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import type { Link } from '../../../../checkpoint/records/links.ts'
 import type { Tags } from '../../../../checkpoint/records/records.ts'
 
-export interface Passive extends Link, Pick<Tags, 'absence' | 'endedAt' | 'isHalted' | 'hasWorkflows'> {
+export interface Passive extends Link, Pick<Tags, 'absence' | 'endedAt' | 'isHalted' | 'hasWaitingWork'> {
   readonly incarnation: number
 }
 
@@ -32,7 +32,7 @@ export function passiveOf({
     before,
     ...(absence && { absence, endedAt }),
     ...(isHalted && { isHalted }),
-    ...(taskQueue.sections.size > 0 && { hasWorkflows: true }),
+    ...(taskQueue.sections.size > 0 && { hasWaitingWork: true }),
   }
 }
 
