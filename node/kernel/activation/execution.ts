@@ -14,8 +14,8 @@
 // it would get a record too: call/repeat-rules.ts says what each kind of call leaves behind.
 //
 // A read takes `#read`, and gets its state from the output gate. Between a method and its record, two things can still refuse
-// a change: the guards of the class (`#checked`), and a full disk (full-disk.ts). Most methods are synchronous, and should not pay for
-// a promise. So the functions here return `Later`, which is a promise only if there is something to wait for.
+// a change: the guards of the class (`#checked`), and a full disk (full-disk.ts). Most methods are synchronous, and should not
+// pay for a promise. So the functions here return `Later`, which is a promise only if there is something to wait for.
 //
 // - [first-success-creates] An actor exists from the record of its first call that returns. If that call throws, the
 //   provisional actor is deleted with all that `onActivate` did, and only the answer stays.

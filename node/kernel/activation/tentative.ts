@@ -22,7 +22,7 @@ export class Tentative {
   /** The last of their methods, for the history. */
   method = ''
   readonly tasks: TaskQueueChange[] = []
-  /** Those of all changes so far, which are taken only at the commit (guards.ts). */
+  /** The claims of all changes so far, which are taken only at the commit (guards.ts). */
   claims: readonly Claim[] = []
   /** Whether a call has changed the keys of a claim. It stays true if a later call undoes that. */
   changesKeys = false

@@ -3,9 +3,8 @@
 //
 // - [stored-state-is-a-start] Any peer may run code of a class on a stored state: the replica of an index, a reader, or a host
 //   that tries a release. If that code ends its peer, the actor's start is blamed. While the start is quarantined, only its
-//   owner tries the code again, after a poison check. But code that only reads, like an index function,
-//   is withheld only from an actor that was named as the culprit, or has met a crash after its quarantine: three crashes in a
-//   row also hit innocent starts.
+//   owner tries the code again, after a poison check. But code that only reads, like an index function, is withheld only from
+//   an actor that was named as the culprit, or has met a crash after its quarantine: three crashes in a row also hit innocent starts.
 
 import { hash } from 'node:crypto'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'

@@ -62,7 +62,7 @@ export type Setback = 'wounded' | 'conflict' | 'phantom' | 'expired' | 'error'
 /** Comes with the answer to a call of a transaction, for that call and all below it. */
 export interface Report {
   readonly participants: readonly Participant[]
-  /** Those that they have read (transaction/ranges.ts). */
+  /** The ranges that these calls have read (transaction/ranges.ts). */
   readonly ranges?: readonly Uint8Array[] | undefined
   /** How long they took, without waiting for locks and hosts. */
   readonly workMs: number
@@ -74,9 +74,7 @@ export interface Report {
 type Seen = Pick<Participant, 'token' | 'writes'>
 
 /** The argument of the system call `#step`, which waits in no mailbox. */
-export type Step = {
-  readonly attempt: string
-} /** Asks for the rows that the actor has in that table, with the attempt's changes. */ & (
+export type Step = { readonly attempt: string } & (
   | { readonly kind: 'rows'; readonly table: Uint8Array }
   /** `partners`: the other participants that change keys. */
   | ({ readonly kind: 'claim'; readonly partners: readonly ActorKey[] } & Seen)
@@ -100,7 +98,7 @@ export interface Vote {
   readonly stamp?: number | undefined
   /** For `claim`: all keys that the actor will have, each after the title of its rule. */
   readonly keys?: readonly string[] | undefined
-  /** For `rows`, unless the actor keeps its stored ones. */
+  /** For `rows`: those that the actor has in the `table` after the attempt's changes. Missing if it keeps its stored ones. */
   readonly rows?: Uint8Array | undefined
 }
 
