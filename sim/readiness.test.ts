@@ -2,8 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import type { ReplicaStatus } from '../node/modules/queries/index-service.ts'
-import type { Verdict } from '../node/modules/queries/trials.ts'
+import type { ReplicaStatus, Verdict } from '../node/modules/queries/index.ts'
 import { Readiness } from '../node/ops/observe/readiness.ts'
 import { risksOf } from '../node/ops/observe/risks.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'

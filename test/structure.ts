@@ -78,6 +78,14 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     workers: ['queries', 'workflows'],
     'release-check': ['consumers', 'jobs', 'kv'],
   },
+  'node/modules/queries': {
+    rows: [],
+    feed: ['rows'],
+    unique: ['rows'],
+    replica: ['feed', 'unique'],
+    reads: ['replica'],
+    migration: ['replica'],
+  },
   'node/modules/past': { history: [], archive: ['history'], backup: ['archive'] },
 }
 

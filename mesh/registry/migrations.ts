@@ -1,5 +1,5 @@
 // What the registry knows of migrations (ADR 0070): for each type, how far the pass over its states has come, and whether
-// an operator has asked for an older version. node/modules/queries/migrator.ts makes the pass.
+// an operator has asked for an older version. node/modules/queries/migration/migrator.ts makes the pass.
 //
 // - [downgrade-is-final] Once the pass of a downgrade has ended, the newer class starts no actor of the type. Each shard is
 //   handed over with the older version, and from then on an older host can take it, also after a crash.

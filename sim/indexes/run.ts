@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { Actor } from '../../node/api/actor.ts'
 import { type CountsPage, type IndexRow, index, unique } from '../../node/api/indexes.ts'
-import { CLAIM } from '../../node/modules/queries/query-requests.ts'
+import { CLAIM } from '../../node/modules/queries/index.ts'
 import type { Runtime } from '../../node/runtime.ts'
 import { nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'

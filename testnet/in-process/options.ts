@@ -8,7 +8,7 @@ import { ActorTypes } from '../../node/kernel/type/known-types.ts'
 import { checkLabels, checkResources } from '../../node/kernel/type/placement.ts'
 import { checkConsumers } from '../../node/modules/consumers/declaration.ts'
 import { checkJobs } from '../../node/modules/jobs/declared-jobs.ts'
-import { declaredIndexes } from '../../node/modules/queries/indexes.ts'
+import { declaredIndexes } from '../../node/modules/queries/index.ts'
 import { msOf } from '../duration.ts'
 import type { TestMeshOptions, TestMeshPeerOptions } from './api.ts'
 

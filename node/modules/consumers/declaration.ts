@@ -12,7 +12,7 @@ import { isReserved } from '../../kernel/type/reserved.ts'
 import { DEFAULT_RETRY, type RetryPolicy, retryPolicyOf } from '../../kernel/type/retry-policy.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
-import { isLive } from '../queries/index-hosts.ts'
+import { isLive } from '../queries/rows/index-hosts.ts'
 
 /** A consumer with its defaults. */
 export interface Declared extends Required<Pick<Consumer, 'version' | 'batchSize' | 'timeoutMs'>> {

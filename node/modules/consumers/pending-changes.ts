@@ -10,7 +10,7 @@
 
 import type { ConsumedChange } from '../../api/consumers.ts'
 import { pauseAfter } from '../../kernel/type/retry-policy.ts'
-import type { SizedChange } from '../queries/changes.ts'
+import type { SizedChange } from '../queries/feed/changes.ts'
 import type { Declared } from './declaration.ts'
 import type { Position } from './leases.ts'
 

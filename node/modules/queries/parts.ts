@@ -6,13 +6,12 @@ import type { Elsewhere } from '../../kernel/activation/elsewhere.ts'
 import type { ActorTurns } from '../../kernel/activation/turns.ts'
 import type { CallServices } from '../../kernel/call/call-services.ts'
 import type { Hosting, PeerParts } from '../../kernel/host/hosting.ts'
-import type { Selection } from '../../kernel/messages/selection.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import type { PastLogs } from '../past/history/past-logs.ts'
 import type { Source } from '../watches/inputs.ts'
 import type { RecentCommits } from '../watches/recent-commits.ts'
 import type { BootRequests } from './boot-requests.ts'
-import type { Readers } from './readers.ts'
+import type { Selection } from './query-requests.ts'
 
 export interface QueryParts extends PeerParts, Pick<CallServices, 'closed' | 'checkOpen'> {
   readonly store: LogStore
@@ -38,3 +37,24 @@ export const RETRY_MS = [5, 500] as const
 export const ANSWER_MS = 3000
 /** After failures for this long, a watch is not live any more. */
 export const STALE_MS = 2000
+/** Enough to build an index of some thousand actors, so a small app never sees that it is not ready. */
+export const BUILDING_MS = 5000
+/** For one replica: to catch up, and to count a million rows. */
+export const QUERY_MS = 10_000
+
+/** Counts the watches and feeds of a peer that may lack a change, such as during a pause. A test mesh waits for them. */
+export class Readers {
+  behind = 0
+
+  /** A reader counts during this work… */
+  reading<Result>(work: Promise<Result>): Promise<Result> {
+    this.behind++
+    return work.finally(() => this.behind--)
+  }
+
+  /** …except for this part of it, in which it waits for a change. */
+  waiting<Result>(work: Promise<Result>): Promise<Result> {
+    this.behind--
+    return work.finally(() => this.behind++)
+  }
+}

@@ -21,7 +21,6 @@ import type { Ballot } from '../../../mesh/log-types.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { log, name, singleActor } from '../../driver/registry-shapes.ts'
-import type { Position, Selection } from '../../kernel/messages/selection.ts'
 import { type Attempt, attempt } from '../../kernel/messages/transaction-frames.ts'
 
 /** A writer holds a {@link TAIL} with `after` for at most this long. So a reader soon notices that it is cut off. */
@@ -170,6 +169,36 @@ export const TAIL = requestType(
 
 /** To an owner of the type's shards: a digest of the fields of its class. */
 export const SHAPE = requestType('shape', object<{ readonly type: string }>({ type: name }), name)
+
+/** Where a row sorts among those of several prefixes: by what follows its prefix, and then by that. */
+export type Position = readonly [rest: string, prefix: string]
+
+/**
+ * What a query wants of which rows, in sortable texts. selection.ts says which rows those are.
+ *
+ * - `page`: the rows.
+ * - `count`: their number.
+ * - `counts`: their number under each prefix.
+ * - `groups`: their number for each value of the part after the only prefix.
+ */
+export interface Selection {
+  readonly kind: 'page' | 'count' | 'counts' | 'groups'
+  /** Each row of a page gets its actor's state. That is the asker's work, so no replica looks at it. */
+  readonly states?: boolean | undefined
+  /** All have the same number of parts. Only those of `counts` may repeat. Without any, nothing is selected. */
+  readonly prefixes: readonly string[]
+  /** The bounds of what follows a prefix: `from` ≤ rest < `to`. */
+  readonly from: string
+  readonly to: string
+  /** Only for bounds with several parts: of the rows in between, those count whose parts after the prefix have these types. */
+  readonly types?: readonly string[] | undefined
+  readonly reverse: boolean
+  /** For a page that follows another one: where that has ended, and the names of the order in which it was read. */
+  readonly after?: Position | undefined
+  readonly orders?: readonly number[] | undefined
+  /** The most rows or groups. 0 for the other kinds. */
+  readonly limit: number
+}
 
 /** An actor that the asker's transaction has changed, with the encoded entries that it has there. */
 export type OwnRows = readonly [name: string, entries: Uint8Array]

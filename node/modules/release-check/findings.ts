@@ -1,7 +1,7 @@
 // Adds up what a release has made of each actor. It keeps counts, a few examples and digests, but never a state.
 
 import { type ActorKey, compareIds, typeOfActor } from '../../../mesh/ids.ts'
-import { rankOf } from '../queries/indexes.ts'
+import { rankOf } from '../queries/rows/indexes.ts'
 import type { Outline, RowDigests } from './rows.ts'
 
 /** For each finding. */

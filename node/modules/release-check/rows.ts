@@ -15,9 +15,9 @@ import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
 import { isReserved } from '../../kernel/type/reserved.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { actorsIn } from '../past/backup/backed-up-actors.ts'
-import { entriesIn } from '../queries/index-entries.ts'
-import type { Entries } from '../queries/indexes.ts'
-import { indexesOf } from '../queries/indexes.ts'
+import { entriesIn } from '../queries/rows/index-entries.ts'
+import type { Entries } from '../queries/rows/indexes.ts'
+import { indexesOf } from '../queries/rows/indexes.ts'
 
 /** What a release declares, by type. */
 export type Outline = readonly {

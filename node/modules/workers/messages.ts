@@ -14,7 +14,7 @@ import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { ContextData } from '../../kernel/execute/context.ts'
 import type { Invocation, Outcome } from '../../kernel/execute/executor.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
-import type { Selection } from '../../kernel/messages/selection.ts'
+import type { Selection } from '../queries/query-requests.ts'
 import type { FlowRequest, FlowScope } from '../workflows/flow-requests.ts'
 
 /** The first data of a worker. */

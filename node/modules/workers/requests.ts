@@ -12,7 +12,7 @@ import type { ActorStatus } from '../../api/status.ts'
 import type { Watch } from '../../api/watch.ts'
 import type { CallScope, TaskQueueView } from '../../kernel/call/scope.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
-import type { InvokeIndex } from '../queries/index-ref.ts'
+import type { InvokeIndex } from '../queries/reads/index-ref.ts'
 import { flowOf } from '../workflows/flow-requests.ts'
 import {
   type AnswerTo,

@@ -2,7 +2,7 @@
 
 import type { IndexNotice, PeerRef } from '../../api/status.ts'
 import { clipped } from '../../kernel/activation/health.ts'
-import type { ReplicaStatus } from '../../modules/queries/index-service.ts'
+import type { ReplicaStatus } from '../../modules/queries/replica/index-service.ts'
 import { count } from './explain.ts'
 
 export function indexNotices(

@@ -1,0 +1,439 @@
+// Reads the changes of one type (ADR 0061). No log has just those: they are spread over the journals of all hosts. So a
+// reader's *cursor* says how far it has read each journal. A *pass* takes a *cut*, which is the length of each journal now, and
+// reads the headers up to it. They only say which names have changed. The state of each comes from its owner.
+//
+// A reader of `User` has read 40 blocks of journal 7, which A writes, and 10 of journal 8, which B writes. It makes a pass:
+//
+//     `#goal`      The registry says that only these two have users. A and B give their lengths, so the cut is 43 and 11.
+//     journal 7    The three new blocks mention Ada, up to her record 6. She has just changed again, so A sends her state
+//                  as of record 7, which lies beyond the cut. The reader gets that state, and `#ahead` remembers it.
+//     journal 8    The new block mentions Bob, but compaction has only copied his old state there. `#isNew` leaves it out.
+//     the end      The cursor is 43 and 11. The next pass comes to Ada's record 7, and skips it.
+//
+// So a reader gets the newest state of each actor that has changed, and not every state in between. The cursor passes a
+// batch only when the reader asks for the next one, so a reader that fails gets that batch again.
+//
+// For a reader that is nearly up to date, all that takes one round trip: the writers of the open journals send the names and the
+// states together with their lengths, while a quorum confirms that there are no other writers.
+//
+// - [feed-misses-nothing] After a pass, the reader has every change that was acknowledged before it began. A journal that
+//   no shard of the type needs is passed over, because its actors were copied before the cut. If one is retired during the
+//   pass, the pass fails, and the next one takes a new cut.
+// - [finite-pass-keeps-cut] A pass that is the only one of its reader goes on to the same cut after a failure, also at another
+//   peer. It reads retired journals from the copies that hosts retain. If none is left, it has to read on to a new cut. But its
+//   cursors stay within the first one, because its reader ignores a second state of a name [finite-pass-names-once].
+// - [feed-never-goes-back] Each state is the newest of an epoch that was the shard's present one during the pass.
+// - [copies-are-no-changes] A record that only repeats a state is left out, if a complete pass has covered that change.
+
+import type { Place } from '../../../../checkpoint/records/records.ts'
+import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
+import type { JournalEntry, RegistryState } from '../../../../mesh/registry/types.ts'
+import { SilentPeer } from '../../../driver/mesh-handle.ts'
+import { openSegments } from '../../../kernel/storage/read/restore.ts'
+import { Backoff, Signal, sleep } from '../../../ports/timing.ts'
+import { ANSWER_MS, type QueryParts, RETRY_MS } from '../parts.ts'
+import {
+  type Cut,
+  type Mention,
+  NAMES_PER_BATCH,
+  SCAN,
+  type Scanned,
+  type ScanRequest,
+  STATES,
+  type StatesRequest,
+  TAIL,
+  TAIL_WAIT_MS,
+  type Tail,
+  type Wanted,
+} from '../query-requests.ts'
+import {
+  advanced,
+  blockAt,
+  type Cursor,
+  checkCursor,
+  covers,
+  eraOf,
+  NOTHING,
+  offsetOf,
+  reachOf,
+} from './cursor.ts'
+import { decodeStates, type Latest, scan, scannedIn } from './feed-service.ts'
+
+/** Large states take long to load, so the time-out doubles after each miss, up to this. */
+const STATES_MOST_MS = 60_000
+/** A reader makes a pass this often even without changes, so that it notices an expiry. */
+const IDLE_PASS_MS = 30_000
+/** Beyond this, a reader may get a state twice. */
+const MOST_AHEAD = 10_000
+/** For the progress through a recent journal, whose size the registry does not know. */
+const BLOCK_BYTES = 1024
+
+export interface FeedItem {
+  readonly actor: ActorKey
+  readonly latest: Latest
+  /** That after this item. */
+  readonly cursor: () => Cursor
+}
+
+export interface FeedBatch {
+  readonly items: readonly FeedItem[]
+  readonly cursor: Cursor
+}
+
+export interface PassOptions {
+  readonly want: Wanted
+  /** Also reads changes that a relaxed checkpoint has answered, but not written. */
+  readonly flush?: boolean
+  /** [finite-pass-keeps-cut] */
+  readonly keepsCut?: boolean
+}
+
+/** What a pass has to read. */
+export interface PassEnd {
+  readonly cut: Cut
+  /** By ascending ordinal, each with the block from which it has nothing of the type, and about its size up to there. */
+  readonly journals: readonly (readonly [key: LogKey, ordinal: number, end: number, bytes: number])[]
+}
+
+interface Goal extends PassEnd {
+  readonly tails: ReadonlyMap<LogKey, Tail>
+  /** Of its sources. */
+  readonly id: string
+}
+
+/** The states that have come with the tails of a pass. Each goes at its actor's first record, so none follows a newer one. */
+type Early = Map<ActorKey, Latest>
+
+export const exists = ([, , content]: Latest): boolean => content !== undefined
+const isHeld = ([, , , , held]: Latest): boolean => held !== undefined
+
+export class ChangeFeed {
+  /** After all batches whose reader has asked for more. */
+  cursor: Cursor | undefined
+  /** About how much of the logs is read, from 0 to 1. */
+  progress = 0
+  /** That of a finite pass, once it has begun [finite-pass-keeps-cut]. */
+  end: PassEnd | undefined
+  /** The cursor of a finite pass when it had to give up its cut. */
+  #lastInCut: Cursor | undefined
+  readonly #parts: QueryParts
+  readonly #type: string
+  /** The names whose state was newer than the record that led to it. The records in between bring nothing new. */
+  readonly #ahead = new Map<ActorKey, readonly [incarnation: number, sequence: number]>()
+  #sources:
+    | { readonly of: RegistryState; readonly journals: readonly JournalEntry[]; readonly id: string }
+    | undefined
+  /** The `id` of the sources of the last complete pass. */
+  #passed = ''
+  /** The journals whose writers hold a request for their next record. */
+  readonly #polled = new Set<LogKey>()
+  readonly #written: Signal
+  #statesMs = ANSWER_MS
+
+  constructor(parts: QueryParts, type: string, cursor: Cursor | undefined) {
+    this.#parts = parts
+    this.#type = type
+    this.cursor = cursor
+    this.#written = new Signal(parts.clock)
+  }
+
+  /** Whether a pass has ever been completed. Until then, reading is background work. */
+  get hasAllStates(): boolean {
+    return this.cursor !== undefined && this.cursor.first === undefined
+  }
+
+  /** One at a time. Throws CursorExpiredError, or another error after which the next pass goes on. */
+  async *pass(how: PassOptions): AsyncGenerator<FeedBatch> {
+    const { mesh } = this.#parts
+    const { want } = how
+    const goal = await (this.end && !this.#lastInCut ? this.#sameGoal(this.end) : this.#goal(how))
+    if (how.keepsCut) this.end ??= { cut: goal.cut, journals: goal.journals }
+    const early = this.#statesIn(goal.tails)
+    for (const [journal, ordinal, to] of goal.journals)
+      for (let from = blockAt(reachOf(this.cursor!.read, ordinal)); from < to; ) {
+        const recent = goal.tails.get(journal)?.mentions
+        const scanned = recent
+          ? { to, mentions: recent }
+          : await this.#scan({ journal, type: this.#type, from, to })
+        if (!this.hasAllStates) await mesh.background.spend('backfill', (scanned.to - from) / 2)
+        const mentions = scanned.mentions.filter((mention) => this.#isNew(ordinal, mention))
+        yield* this.#batches(mentions, { cut: goal.cut, at: [ordinal, scanned.to] }, want, early)
+        from = scanned.to
+        this.cursor = {
+          ...this.cursor!,
+          read: advanced(this.cursor!.read, goal.cut, ordinal, offsetOf(from)),
+        }
+        this.progress = progressOf(this.cursor.read, goal)
+      }
+    const { cut } = this.end ?? goal
+    this.cursor = { era: this.cursor!.era, known: cut, read: cut }
+    this.#passed = goal.id
+  }
+
+  async #scan(asked: ScanRequest): Promise<Scanned> {
+    const { mesh, reader, pastLogs } = this.#parts
+    const { journal, from, to } = asked
+    if (this.end === undefined || mesh.registry!.journals.has(journal))
+      return reader.fromCopy(
+        journal,
+        () => scan(this.#parts, asked),
+        (peer) => reader.ask(peer, SCAN, asked),
+      )
+    const blocks = await pastLogs.scan(journal, from, to) // [finite-pass-keeps-cut]
+    if (blocks.length > 0) return scannedIn(this.#parts, asked, blocks)
+    this.#lastInCut ??= this.cursor
+    throw new Error('a journal was retired, and no host has retained it')
+  }
+
+  async #sameGoal(end: PassEnd): Promise<Goal> {
+    const { mesh } = this.#parts
+    await mesh.catchUp(ANSWER_MS) // [feed-never-goes-back]
+    checkCursor(this.cursor!, mesh.registry!, this.#type, end.cut)
+    return { ...end, tails: new Map(), id: '' }
+  }
+
+  /** Resolves when another pass may bring something. */
+  async changed(): Promise<void> {
+    const { clock, requests, closed } = this.#parts
+    const until = clock.now() + IDLE_PASS_MS
+    let isWritten = false
+    const written = this.#written.wait(IDLE_PASS_MS).then(() => {
+      isWritten = true
+    })
+    while (!isWritten && !closed() && this.#sourcesNow().id === this.#passed) {
+      for (const journal of this.#sourcesNow().journals)
+        if (journal.status.kind === 'open' && !this.#polled.has(journal.key)) void this.#poll(journal, until)
+      await requests.changed.unless(written)
+    }
+    this.#written.raise() // Ends the timer.
+  }
+
+  /**
+   * The newest records of these names, in their order. Null for those that `unless` leaves out. They come in portions, so that
+   * memory has only one answer of each owner. `found`: those that need no request.
+   */
+  async *latest(
+    actors: readonly ActorKey[],
+    how: Omit<StatesRequest, 'actors'>,
+    found = new Map<ActorKey, Latest | null>(),
+  ): AsyncGenerator<readonly (Latest | null)[]> {
+    const { mesh } = this.#parts
+    const placed = actors.flatMap((actor) => {
+      if (found.has(actor)) return []
+      const shard = mesh.registry!.shards.of(actor)
+      if (shard === undefined) found.set(actor, [0, 0])
+      return shard === undefined ? [] : { actor, owner: shard.owner ?? mesh.boot, epoch: shard.epoch }
+    })
+    for (const left = new Set(actors); left.size > 0; ) {
+      const byOwner = Map.groupBy(
+        placed.filter(({ actor }) => left.has(actor)),
+        ({ owner }) => owner,
+      )
+      await Promise.all(
+        Array.from(byOwner, async ([owner, its]) => {
+          if (found.has(its[0]!.actor)) return
+          const asked = { ...how, actors: its.map(({ actor, epoch }) => [actor, epoch] as const) }
+          for (const [n, latest] of (await this.#states(owner, asked)).entries())
+            found.set(its[n]!.actor, latest)
+        }),
+      )
+      const portion: (Latest | null)[] = []
+      for (const actor of left) {
+        if (!found.has(actor)) break
+        portion.push(found.get(actor) ?? null)
+        found.delete(actor)
+        left.delete(actor)
+      }
+      yield portion
+    }
+    this.#statesMs = ANSWER_MS
+  }
+
+  /** At least the first. An empty answer says that the owner has too much to send [busy-link-gets-small-answers]. */
+  async #states(owner: BootId, asked: StatesRequest): Promise<readonly (Latest | null)[]> {
+    const { clock } = this.#parts
+    const until = clock.now() + ANSWER_MS
+    for (const pause = new Backoff(...RETRY_MS); clock.now() < until; await sleep(clock, pause.next())) {
+      const found = await this.#askStates(owner, asked)
+      if (found.length > 0) return found
+    }
+    throw new Error('their owner is sending too many large states. Read fewer at a time')
+  }
+
+  async #askStates(owner: BootId, asked: StatesRequest): Promise<readonly (Latest | null)[]> {
+    const timeoutMs = this.#statesMs
+    try {
+      return decodeStates(await this.#parts.requests.ask(owner, STATES, asked, timeoutMs))
+    } catch (error) {
+      const { cause } = error as Error
+      if (cause instanceof SilentPeer && cause.isConnected)
+        this.#statesMs = Math.min(2 * timeoutMs, STATES_MOST_MS)
+      throw error
+    }
+  }
+
+  /** The journals that may have the newest record of an actor of the type. */
+  #sourcesNow() {
+    const registry = this.#parts.mesh.registry!
+    if (this.#sources?.of === registry) return this.#sources
+    const needed = new Set(
+      registry.journals.keys().filter((key) => registry.shards.isListed(key, this.#type)),
+    )
+    for (const shard of registry.shards.values())
+      if (typeOfActor(shard.key) === this.#type)
+        for (const { journal } of openSegments(registry, shard)) needed.add(journal)
+    const journals = Array.from(needed, (key) => registry.journals.get(key)!).sort(
+      (a, b) => a.ordinal - b.ordinal,
+    )
+    const id = `${eraOf(registry, this.#type)} ${journals.map(({ ordinal, status }) => ordinal + status.kind)}`
+    this.#sources = { of: registry, journals, id }
+    return this.#sources
+  }
+
+  /** [feed-misses-nothing] */
+  async #goal(how: PassOptions): Promise<Goal> {
+    const { mesh } = this.#parts
+    // The sources rarely change, so their writers are asked while a quorum confirms them.
+    const guess = mesh.registry && this.#sourcesNow()
+    const guessed = this.#tails(guess?.journals ?? [], how)
+    guessed.catch(() => {})
+    await mesh.catchUp(ANSWER_MS)
+    const { of: registry, journals, id } = this.#sourcesNow()
+    const { nextOrdinal } = registry
+    const era = eraOf(registry, this.#type)
+    const open = registry.journals.recent().filter(({ status }) => status.kind === 'open')
+    const tails = await (id === guess?.id ? guessed : this.#tails(journals, how))
+    const read = this.cursor?.read ?? NOTHING
+    const reach = ({ key, ordinal, status }: JournalEntry): number => {
+      const tail = tails.get(key)
+      if (tail) return offsetOf(tail.length)
+      // Another open journal may become a source later. What it had of the type until now was copied, or is forgotten.
+      const written = offsetOf((status.kind === 'open' && status.written) || 0)
+      return Math.max(written, Math.min(reachOf(read, ordinal), Number.MAX_SAFE_INTEGER))
+    }
+    const cut: Cut = [nextOrdinal, open.map((journal) => [journal.ordinal, reach(journal)])]
+    if (this.cursor !== undefined) checkCursor(this.cursor, mesh.registry!, this.#type, cut)
+    this.cursor ??= { era, known: NOTHING, read, first: cut }
+    const toRead = journals.map(({ key, ordinal, coldSegment }) => {
+      const end = tails.get(key)!.ofType
+      return [key, ordinal, end, coldSegment?.bytes ?? end * BLOCK_BYTES] as const
+    })
+    return { id, cut, tails, journals: toRead }
+  }
+
+  async #tails(
+    journals: readonly JournalEntry[],
+    { want, flush = false, keepsCut }: PassOptions,
+  ): Promise<ReadonlyMap<LogKey, Tail>> {
+    const { read, known } = this.cursor ?? {}
+    const tailOf = ({ key: journal, boot, status, ordinal }: JournalEntry): Tail | Promise<Tail> => {
+      if (status.kind !== 'open') return { length: status.length, ofType: status.length }
+      // A state that comes with a tail may be older than the cut, and a finite pass cannot follow it with a newer one.
+      const from =
+        this.hasAllStates && !keepsCut ? blockAt(reachOf(read!, ordinal)) : Number.POSITIVE_INFINITY
+      const changes = Number.isFinite(from) ? { from, known: known!, want } : undefined
+      return this.#parts.requests.ask(boot, TAIL, { journal, type: this.#type, flush, changes }, ANSWER_MS)
+    }
+    const tails = await Promise.all(journals.map(tailOf))
+    return new Map(journals.map(({ key }, n) => [key, tails[n]!]))
+  }
+
+  /** [feed-never-goes-back]: only those from the epochs that the registry has after the catch-up. */
+  #statesIn(tails: ReadonlyMap<LogKey, Tail>): Early {
+    const { shards } = this.#parts.mesh.registry!
+    const early: Early = new Map()
+    for (const { states: [actors, answer] = [] } of tails.values())
+      for (const [n, latest] of (actors ? decodeStates(answer!) : []).entries()) {
+        const [actor, epoch] = actors![n]!
+        if (latest && shards.of(actor)?.epoch === epoch) early.set(actor, latest)
+      }
+    return early
+  }
+
+  async #poll({ key: journal, boot, ordinal }: JournalEntry, until: number): Promise<void> {
+    const { requests, clock } = this.#parts
+    const read = (): number => blockAt(reachOf(this.cursor!.read, ordinal))
+    this.#polled.add(journal)
+    try {
+      for (let ofType = 0; ofType <= read() && clock.now() < until; ) {
+        const asked = { journal, type: this.#type, after: read() }
+        ofType = (await requests.ask(boot, TAIL, asked, TAIL_WAIT_MS + ANSWER_MS)).ofType
+      }
+    } catch {
+      // The next pass finds out what is wrong.
+    }
+    this.#polled.delete(journal)
+    this.#written.raise()
+  }
+
+  #isNew(ordinal: number, [actor, , incarnation, sequence, block, entry, changedAt]: Mention): boolean {
+    const { read, known } = this.cursor!
+    if (offsetOf(block, entry) < reachOf(read, ordinal)) return false
+    const [its, given = 0] = this.#ahead.get(actor) ?? []
+    if (its !== incarnation || sequence >= given) this.#ahead.delete(actor)
+    if (its === incarnation && sequence <= given) return false
+    return changedAt === undefined || !covers(known, changedAt) // [copies-are-no-changes]
+  }
+
+  async *#batches(
+    mentions: readonly Mention[],
+    unless: { readonly cut: Cut; readonly at: Place },
+    want: Wanted,
+    early: Early,
+  ): AsyncGenerator<FeedBatch> {
+    const { mesh } = this.#parts
+    const [ordinal] = unless.at
+    const before = this.cursor!
+    const after = ([, , , , block, entry]: Mention): Cursor => ({
+      ...before,
+      read: advanced(before.read, unless.cut, ordinal, offsetOf(block, entry + 1)),
+    })
+    // A shard may have moved between the catch-up and the writer's answer. Its former owner lacks that record.
+    if (mentions.some(([actor, epoch]) => (mesh.registry!.shards.of(actor)?.epoch ?? 0) < epoch))
+      await mesh.catchUp(ANSWER_MS)
+    for (let from = 0; from < mentions.length; from += NAMES_PER_BATCH) {
+      const left = mentions.slice(from, from + NAMES_PER_BATCH)
+      const actors = left.map(([actor]) => actor)
+      const how = { unless, want, isBackground: !this.hasAllStates }
+      for await (const found of this.latest(actors, how, take(early, left))) {
+        const some = left.splice(0, found.length)
+        const ahead: (readonly [ActorKey, Latest])[] = []
+        const items = some.flatMap((mention, n): readonly FeedItem[] => {
+          const [actor, , incarnation, sequence, block, , changedAt] = mention
+          const latest = found[n]
+          const isEarlier = before.first !== undefined && covers(before.first, changedAt ?? [ordinal, block])
+          if (!latest || (isEarlier && !exists(latest) && !isHeld(latest))) return []
+          // A deletion comes once more with its own record, because only a cursor after that outlasts the tombstone.
+          if (exists(latest) && latest[0] === incarnation && latest[1] > sequence) ahead.push([actor, latest])
+          return [{ actor, latest, cursor: () => this.#lastInCut ?? after(mention) }]
+        })
+        const cursor = after(some.at(-1)!)
+        yield { items, cursor }
+        // Only now, because a reader that has failed in this batch gets it again [feed-misses-nothing].
+        this.cursor = cursor
+        for (const [actor, [incarnation, sequence]] of ahead)
+          if (this.#ahead.size < MOST_AHEAD) this.#ahead.set(actor, [incarnation, sequence])
+      }
+    }
+  }
+}
+
+/** [feed-misses-nothing]: a state may have been read before another journal of its owner got that record. */
+function take(early: Early, mentions: readonly Mention[]): Map<ActorKey, Latest | null> {
+  const taken = new Map<ActorKey, Latest | null>()
+  for (const [actor, , incarnation, sequence] of mentions) {
+    const latest = early.get(actor)
+    if (latest?.[0] === incarnation && latest[1] >= sequence) taken.set(actor, latest)
+    early.delete(actor)
+  }
+  return taken
+}
+
+function progressOf(read: Cut, { journals }: Goal): number {
+  let [done, all] = [0, 0]
+  for (const [, ordinal, end, bytes] of journals) {
+    if (end > 0) done += bytes * Math.min(1, blockAt(reachOf(read, ordinal)) / end)
+    all += bytes
+  }
+  return done / Math.max(1, all)
+}

@@ -1,0 +1,254 @@
+// The change feed as an app reads it: one change at a time, through all faults.
+//
+// - [feed-fits-class] A reader that has named a class gets only stored states that this class can use. It waits for one that
+//   is still at an older host, and has its shard moved. It passes over one that cannot be converted, until that is repaired.
+
+import { reasonOf } from '../../../../checkpoint/store/errors.ts'
+import { type ActorKey, nameOfActor } from '../../../../mesh/ids.ts'
+import {
+  BadInputError,
+  CursorExpiredError,
+  MeshUnavailableError,
+  UnknownTypeError,
+} from '../../../api/errors.ts'
+import type { Change, ChangesOptions } from '../../../api/indexes.ts'
+import { checkHost } from '../../../driver/rights.ts'
+import { currentScope } from '../../../kernel/call/scope.ts'
+import { argumentsIn } from '../../../kernel/call/target.ts'
+import type { TypeInfo } from '../../../kernel/type/type-info.ts'
+import { Backoff, sleep } from '../../../ports/timing.ts'
+import { ANSWER_MS, type QueryParts, RETRY_MS } from '../parts.ts'
+import { NAMES_PER_BATCH, type Wanted } from '../query-requests.ts'
+import { ChangeFeed, type FeedItem, type PassEnd } from './change-feed.ts'
+import { type Cursor, cursorOf, textOfCursor } from './cursor.ts'
+import { feedLoops, onceEach } from './feed-loops.ts'
+import { decodeState, whyStranded } from './feed-service.ts'
+
+/** Without progress for this long, a feed that follows warns, and any other gives up. */
+const PATIENCE_MS = 30_000
+/** Between two passes, so that a busy type is read in batches. */
+export const PACE_MS = 20
+
+export interface Followed {
+  readonly type: string
+  readonly info: TypeInfo | undefined
+  /** The reader has named no class, so it takes every state as it is stored. */
+  readonly isUntyped: boolean
+}
+
+export interface SizedChange {
+  readonly change: Omit<Change, 'cursor'>
+  /** Of the encoded state. */
+  readonly bytes: number
+}
+
+interface Reading {
+  readonly follow: boolean
+  readonly flush: boolean
+  readonly signal: AbortSignal
+}
+
+/** One reader of a feed, pass by pass. */
+export interface ChangeReader {
+  readonly feed: Pick<ChangeFeed, 'hasAllStates' | 'progress' | 'end'>
+  /** That after the last complete pass. */
+  readonly cursor: string
+  /** All changes from before it began, each with the cursor after it. */
+  pass(how: Reading): AsyncGenerator<SizedChange & Pick<Change, 'cursor'>>
+  /** The present states of these actors, whether they have changed or not, without those that cannot be converted. Makes one attempt. */
+  present(actors: readonly ActorKey[]): AsyncGenerator<SizedChange>
+  /** Resolves when another pass may bring something. */
+  changed(): Promise<void>
+}
+
+/** For a reader in an attached process, whose finite pass may have begun at another holder [finite-pass-keeps-cut]. */
+export interface RelayedPass {
+  /** Is set before the first change. If it is given, the options must have the cursor of the last change. */
+  end: PassEnd | undefined
+}
+
+/** Throws BadInputError. */
+export function changesOf(
+  parts: QueryParts,
+  followed: Followed,
+  options: ChangesOptions,
+  relayed?: RelayedPass,
+): AsyncIterable<Change> {
+  const { type, info } = followed
+  const { after, follow = true } = options
+  refuseInTransaction()
+  const start = after === undefined || after === null ? undefined : cursorOf(after)
+
+  async function* read(signal: AbortSignal): AsyncGenerator<Change, undefined> {
+    const reader = readerOf(parts, followed, start)
+    reader.feed.end = relayed?.end
+    for (let flush = true; !signal.aborted; flush = false) {
+      for await (const { change, cursor } of reader.pass({ follow, flush, signal })) {
+        if (relayed) relayed.end = reader.feed.end
+        yield { ...change, cursor }
+      }
+      if (info === undefined) checkKnown(parts, type)
+      if (!follow) return
+      await Promise.all([parts.readers.waiting(reader.changed()), sleep(parts.clock, PACE_MS)])
+    }
+  }
+
+  return feedLoops(type, options, (signal) => {
+    const changes = read(signal)
+    const next = async () => (await parts.readers.reading(changes.next())).value
+    return follow || relayed ? next : onceEach(next)
+  })
+}
+
+export function readerOf(
+  parts: QueryParts,
+  { type, info, isUntyped }: Followed,
+  start: Cursor | undefined,
+): ChangeReader {
+  const feed = new ChangeFeed(parts, type, start)
+
+  const own = isUntyped ? undefined : info
+  const want: Wanted = { kind: 'states', version: own?.version }
+
+  async function* usableItems({ flush, follow }: Reading): AsyncGenerator<readonly FeedItem[]> {
+    for await (const { items } of feed.pass({ want, flush, keepsCut: !follow })) {
+      const usable: FeedItem[] = []
+      for (const item of items) if (await isUsable(parts, own, item)) usable.push(item)
+      const skipped = items.find((item) => !usable.includes(item))
+      if (skipped !== undefined)
+        parts.logger.warn(
+          { actor: skipped.actor, skipped: items.length - usable.length },
+          `the changes of ${type} go on without states that cannot be converted. Each comes when it is repaired: "mesh actors migrate ${type}" lists them`,
+        )
+      yield usable
+    }
+  }
+
+  function changeOf({ actor, latest: [, , content] }: Omit<FeedItem, 'cursor'>): SizedChange {
+    if (own && content && content.version > own.version)
+      throw new BadInputError(
+        `the feed cannot go on with ${actor}: its state has version ${content.version} of ${type}, but the reader has version ${own.version}. Read it with the newer class`,
+      )
+    const { state, version, init, fields = [] } = content ? decodeState(parts, actor, content) : {}
+    const change = {
+      name: nameOfActor(actor),
+      state,
+      version,
+      args: argumentsIn(init, parts.makeRef),
+      fields,
+    }
+    return { change, bytes: content?.state?.[0].length ?? 0 }
+  }
+
+  return {
+    feed,
+    get cursor() {
+      return textOfCursor(feed.cursor!)
+    },
+    changed: () => feed.changed(),
+    async *pass(how) {
+      // The last item of a pass gets its final cursor, with which compaction causes no repeats. In a finite pass, that
+      // item comes a second time, and `onceEach` joins the two.
+      let held: FeedItem | undefined
+      for await (const item of wholePass(parts, type, how, () => usableItems(how))) {
+        const due = how.follow ? held : item
+        if (due) yield { ...changeOf(due), cursor: textOfCursor(due.cursor()) }
+        held = item
+      }
+      if (held) yield { ...changeOf(held), cursor: this.cursor }
+    },
+    async *present(actors) {
+      await parts.mesh.catchUp(ANSWER_MS) // [feed-never-goes-back]
+      for (let from = 0; from < actors.length; )
+        for await (const portion of feed.latest(actors.slice(from, from + NAMES_PER_BATCH), {
+          want,
+          isBackground: false,
+        }))
+          for (const latest of portion) {
+            const item = { actor: actors[from++]!, latest: latest! }
+            if (await isUsable(parts, own, item)) yield changeOf(item)
+          }
+    },
+  }
+}
+
+/** Throws BadInputError. */
+export function refuseInTransaction(): void {
+  if (currentScope()?.transaction === undefined) return
+  throw new BadInputError(
+    'a transaction cannot read stored states or their feed, which have neither its changes nor its locks. Call a read-only method of each actor',
+  )
+}
+
+/** After a catch-up. Throws UnknownTypeError. */
+export function checkKnown({ mesh }: Pick<QueryParts, 'mesh'>, type: string): void {
+  if (!mesh.registry!.shards.types.has(type))
+    throw new UnknownTypeError(`no host has had a class ${type}. "mesh status" shows the types`)
+}
+
+/** Throws if this peer may not see states. `what`: for the error. */
+export function checkReader({ mesh, checkOpen }: QueryParts, what: string): void {
+  checkOpen()
+  checkHost(mesh, what)
+}
+
+/** [feed-fits-class]. `own`: the class that the reader has named. Throws or rejects if the state has yet to be converted. */
+export function isUsable(
+  parts: QueryParts,
+  own: TypeInfo | undefined,
+  { actor, latest: [, , content] }: Omit<FeedItem, 'cursor'>,
+): boolean | Promise<boolean> {
+  const { mesh, shapes, types, elsewhere } = parts
+  if (own === undefined || content === undefined) return true
+  if (content.unfit !== undefined) return false
+  const [{ version }, [bytes, fields]] = [content, content.state!]
+  const isDowngrade = mesh.registry!.shards.types.get(own.name)?.downgradeTo !== undefined
+  if (isDowngrade && version !== own.version)
+    throw new Error(
+      `the states of ${own.name} are being taken back, and ${actor} has version ${version} at present`,
+    )
+  // Decoding the state throws for those.
+  if (version > own.version || bytes.length === 0) return true
+  const isHosted = types.find(own.name)?.type === own.type
+  if (isHosted && content.owner === mesh.boot && version === own.version) return true
+  // The older class of an attached process, whose constructor cannot be asked for its fields.
+  if (isHosted && version === own.version && version < types.find(own.name)!.version) return true
+  if (shapes.fits(own, { version, fields })) return true
+  const shard = mesh.registry!.shards.of(actor)!
+  return shapes.canUse(own, actor, decodeState(parts, actor, content)).then((canUse) => {
+    if (canUse || whyStranded(parts, shard)) return canUse
+    if (isHosted && !isDowngrade) elsewhere.move(shard, ({ peer }) => peer === mesh.self)
+    throw new Error(`${actor} is at a host with an older class, which cannot convert its state`)
+  })
+}
+
+/** Makes passes until one is complete. */
+async function* wholePass(
+  parts: QueryParts,
+  type: string,
+  { follow, signal }: Reading,
+  pass: () => AsyncIterable<readonly FeedItem[]>,
+): AsyncGenerator<FeedItem> {
+  const { clock, logger } = parts
+  const pause = new Backoff(...RETRY_MS)
+  for (let failedAt: number | undefined; ; await sleep(clock, pause.next())) {
+    signal.throwIfAborted()
+    checkReader(parts, 'reading changes')
+    try {
+      for await (const items of pass()) {
+        yield* items
+        failedAt = undefined
+        pause.reset()
+      }
+      return
+    } catch (cause) {
+      if (cause instanceof CursorExpiredError) throw cause
+      failedAt ??= clock.now()
+      if (clock.now() - failedAt < PATIENCE_MS) continue
+      const text = `the changes of ${type} cannot be read at present: ${reasonOf(cause)}. "mesh status" says what is missing`
+      if (!follow) throw new MeshUnavailableError(text, { cause })
+      logger.warn({}, text)
+      failedAt = Number.POSITIVE_INFINITY
+    }
+  }
+}

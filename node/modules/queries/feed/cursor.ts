@@ -1,0 +1,93 @@
+// How far a reader of the change feed has come. Journals are named by their ordinal, so a cursor is short, and means
+// the same on every peer.
+//
+// - [cursor-expires] A cursor is refused if its reader may have missed a deletion, or may have a state that the mesh has lost.
+//   Its age plays no part, so a feed without changes never expires.
+
+import { hash } from 'node:crypto'
+import { decode, encode } from '../../../../checkpoint/records/codec.ts'
+import type { Place } from '../../../../checkpoint/records/records.ts'
+import { optional, text, tuple } from '../../../../checkpoint/shapes.ts'
+import type { RegistryState } from '../../../../mesh/registry/types.ts'
+import { BadInputError, CursorExpiredError } from '../../../api/errors.ts'
+import { type Cut, cut } from '../query-requests.ts'
+
+/** More entries than a block can have. */
+const PER_BLOCK = 2 ** 20
+
+export const offsetOf = (block: number, entry = 0): number => block * PER_BLOCK + entry
+export const blockAt = (offset: number): number => Math.floor(offset / PER_BLOCK)
+
+/** No journal has the ordinal 0. */
+export const NOTHING: Cut = [1, []]
+
+/** The offset up to which the cut has that journal. */
+export const reachOf = ([next, partial]: Cut, ordinal: number): number =>
+  ordinal >= next ? 0 : (partial.find(([each]) => each === ordinal)?.[1] ?? Number.POSITIVE_INFINITY)
+
+export const covers = (whole: Cut, [ordinal, block]: Place): boolean =>
+  block < blockAt(reachOf(whole, ordinal))
+
+/** On the way from `read` to `goal`, journal by journal: the cut at that offset. */
+export const advanced = (read: Cut, goal: Cut, ordinal: number, offset: number): Cut => [
+  Math.max(read[0], ordinal + 1),
+  [
+    ...goal[1].filter(([each]) => each < ordinal),
+    [ordinal, offset],
+    ...read[1].filter(([each]) => each > ordinal),
+  ],
+]
+
+export interface Cursor {
+  readonly era: string
+  /** The reader has a state that is at least as new as each record in it. */
+  readonly known: Cut
+  /** Needs no more reading. It may pass over retired journals, whose copies are still ahead. */
+  readonly read: Cut
+  /** Until the reader has all states: the logs when it began. Earlier deletions mean nothing to it. */
+  readonly first?: Cut | undefined
+}
+
+/** Changes whenever actors of the type may have vanished or gone back without a record. */
+export function eraOf({ meshId, lostOrdinals, shards }: RegistryState, type: string): string {
+  const resets = shards.types.get(type)?.resets ?? 0
+  return hash('sha256', `${meshId} ${lostOrdinals.length} ${type} ${resets}`, 'base64url').slice(0, 8)
+}
+
+/** [cursor-expires]. `logs`: all that the mesh has written. */
+export function checkCursor(
+  { era, known, read, first = known }: Cursor,
+  registry: RegistryState,
+  type: string,
+  logs: Cut,
+): void {
+  const advice = 'Discard what was made of the feed, and begin anew without "after"'
+  const isAhead = read[0] > logs[0] || logs[1].some(([ordinal, end]) => reachOf(read, ordinal) > end)
+  if (era !== eraOf(registry, type) || isAhead)
+    throw new CursorExpiredError(
+      `the cursor is from another type or mesh, or records of ${type} were lost or dropped since. ${advice}`,
+    )
+  if (
+    registry.shards.types.get(type)?.forgotten?.some(([ordinal, block]) => !covers(first, [ordinal, block]))
+  )
+    throw new CursorExpiredError(
+      `the cursor is from before a deletion of ${type} that is more than a day old, and forgotten. ${advice}`,
+    )
+}
+
+export const textOfCursor = ({ era, known, read, first }: Cursor): string =>
+  Buffer.from(encode([era, known, read, first])).toString('base64url')
+
+const fields = tuple<[string, Cut, Cut, Cut?]>(text(), cut, cut, optional(cut))
+
+/** Throws BadInputError. */
+export function cursorOf(given: string): Cursor {
+  try {
+    const [era, known, read, first] = fields(decode(Buffer.from(given, 'base64url')))
+    return { era, known, read, first }
+  } catch {
+    throw new BadInputError(
+      '"after" is no cursor of a change. Pass one unchanged, or leave it out to get all states',
+    )
+  }
+}

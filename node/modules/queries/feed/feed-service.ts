@@ -1,0 +1,544 @@
+// Answers the requests of the change feed (change-feed.ts): as the writer of a journal, as its replica, and as the owner of
+// a name. None of them starts an actor. But an owner converts an old state before it shows it, so that all readers see the same one.
+//
+// - [full-answer-makes-nothing] Once an answer is full, no further state is encoded for it, and no further rows are made.
+// - [suspected-rows-are-awaited] An index does not go on without the rows of an actor that is only suspected of ending hosts.
+//   Its pass fails and is repeated, so queries wait, until the state is converted after the pause or has met another crash.
+
+import { decode, decodeUser, encode } from '../../../../checkpoint/records/codec.ts'
+import { isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
+import type { Replayed, Stored } from '../../../../checkpoint/records/replay.ts'
+import {
+  bytes,
+  count,
+  flag,
+  list,
+  nullable,
+  object,
+  optional,
+  type Reader,
+  text,
+  tuple,
+} from '../../../../checkpoint/shapes.ts'
+import { type Able, versionAt } from '../../../../mesh/capabilities.ts'
+import { type ActorKey, isHashed, typeOfActor } from '../../../../mesh/ids.ts'
+import { hash53 } from '../../../../mesh/placement/hash.ts'
+import { downgradeTarget, liveHostsOf } from '../../../../mesh/registry/migrations.ts'
+import type { ShardEntry } from '../../../../mesh/registry/types.ts'
+import { TooLargeError } from '../../../api/errors.ts'
+import type { Conversion } from '../../../kernel/activation/converter.ts'
+import { quarantineReason, START } from '../../../kernel/activation/poison-checks.ts'
+import { SKIPPED, SuspectedState, UnfitState } from '../../../kernel/execute/migration.ts'
+import type { Resident } from '../../../kernel/host/residents.ts'
+import { newestOf, restore } from '../../../kernel/storage/read/restore.ts'
+import { optionsOf, type TypeInfo } from '../../../kernel/type/type-info.ts'
+import { within } from '../../../ports/timing.ts'
+import { ByteSemaphore } from '../../../scheduling/byte-semaphore.ts'
+import type { QueryParts } from '../parts.ts'
+import {
+  type Mention,
+  NAMES_PER_BATCH,
+  type RowMoves,
+  rowMoves,
+  SCAN,
+  type Scanned,
+  type ScanRequest,
+  STATES,
+  type StatesRequest,
+  TAIL,
+  TAIL_WAIT_MS,
+  type Tail,
+  type TailRequest,
+} from '../query-requests.ts'
+import { PREPARED_WAIT_MS } from '../rows/held-rows.ts'
+import { type ActorRows, rowsOf } from '../rows/index-entries.ts'
+import { indexesOf } from '../rows/indexes.ts'
+import { keptEntriesOf } from '../rows/kept-entries.ts'
+import { covers } from './cursor.ts'
+import { type JournalTails, lastOfEach, mentionsIn } from './journal-tails.ts'
+import { type UnsentAnswer, UnsentAnswers } from './unsent-answers.ts'
+
+/** Decoding the headers in this many bytes or blocks takes a few milliseconds. */
+const SCAN_BYTES = 512 * 1024
+const SCAN_BLOCKS = 256
+/** Their size is not known before, so only a few states are loaded at a time, and fewer after large ones. */
+const LOADS_AT_A_TIME = 32
+/** An answer ends at this size, and the reader asks again for the other names. */
+const ANSWER_BYTES = 4 * 1024 * 1024
+/** In the background, fewer are, because calls wait behind them. */
+const BACKGROUND_LOADS = 8
+/** States that take longer do not come with a tail, whose reader would give up. It asks for them, with more patience. */
+const TAIL_STATES_MS = 500
+/** Loading a state costs as much as indexing this many actors. */
+const LOAD_COST = 3
+
+/** What an owner says about an actor that exists. */
+export interface Content {
+  /** That of the state. */
+  readonly version: number
+  /** Its bytes are empty if no frame can carry them. */
+  readonly state?:
+    | readonly [state: Uint8Array, fields: readonly string[], init?: Uint8Array | undefined]
+    | undefined
+  /** For each index that was asked for. Null if the owner's class lacks it. */
+  readonly rows?: readonly (ActorRows | null)[] | undefined
+  /** With `rows`: a hash of the state's version and fields. If it changes, other keys are due to a release. */
+  readonly shape?: number | undefined
+  /** Without `rows`: the boot that has answered as the owner. The shard may have another one by now. */
+  readonly owner?: string | undefined
+  /** Why the state does not have the shape of the owner's class. */
+  readonly unfit?: string | undefined
+  /** With `unfit`, for `rows`: its last change may be only the mark of [skipped-state-returns]. */
+  readonly isSkipped?: boolean | undefined
+  /** For a `read`: to the reader's older version, by the owner's `downgrade`. */
+  readonly wasConverted?: boolean | undefined
+}
+
+/** A name's newest record. Without content, it has no actor. `committed` comes with a `read` and with `rows` (watches/recent-commits.ts). */
+export type Latest = readonly [
+  incarnation: number,
+  sequence: number,
+  content?: Content | undefined,
+  committed?: number,
+  /** With `rows`: the actor is prepared, and its content is from before these moves (held-rows.ts). */
+  held?: RowMoves | undefined,
+]
+
+const entries: Reader<ActorRows[1]> = (value) => (typeof value === 'string' ? value : bytes(value))
+const content = object<Content>({
+  version: count,
+  state: optional(tuple<NonNullable<Content['state']>>(bytes, list(text()), optional(bytes))),
+  rows: optional(list(nullable(tuple<ActorRows>(text(), entries)))),
+  shape: optional(count),
+  owner: optional(text()),
+  unfit: optional(text()),
+  wasConverted: optional(flag),
+  isSkipped: optional(flag),
+})
+const answers = list(
+  nullable(tuple<Latest>(count, count, optional(content), optional(count), optional(rowMoves))),
+)
+
+const sizeOf = ({ state, rows }: Content): number =>
+  (state ? state[0].length || ANSWER_BYTES : 0) +
+  (rows?.reduce((sum, its) => sum + (its?.[1].length ?? 0), 0) ?? 0)
+
+/** Null stands for a name that was left out. */
+export const decodeStates = (answer: Uint8Array) => answers(decode(answer))
+
+/** For a content with a state. Throws TooLargeError. */
+export function decodeState({ makeRef, limits }: QueryParts, actor: ActorKey, content: Content): Stored {
+  const [state, fields, init] = content.state!
+  if (state.length > 0)
+    return { state: decodeUser(state, makeRef) as object, version: content.version, fields, init }
+  throw new TooLargeError(
+    `the state of ${actor} has more than the ${limits.maxBytes} bytes that a feed can carry. Split it over several actors`,
+  )
+}
+
+/**
+ * Why no host can take that dedicated shard; otherwise empty. That may last for weeks, as while the only peer with a GPU is away. So
+ * if its state is old, passes, indexes and feeds treat it as unfit, and do not wait for it.
+ */
+export const whyStranded = ({ mesh }: QueryParts, { key, owner }: ShardEntry): string =>
+  owner === null && !isHashed(key) ? mesh.whyNoOwner(key) : ''
+
+/** Undefined if this store lacks the blocks. */
+export async function scan(parts: QueryParts, asked: ScanRequest): Promise<Scanned | undefined> {
+  const { journal, from, to } = asked
+  const blocks = await parts.store.read(journal, from, Math.min(to, from + SCAN_BLOCKS), SCAN_BYTES)
+  return blocks.length === 0 ? undefined : scannedIn(parts, asked, blocks)
+}
+
+/** `blocks`: the first of those that were asked for. */
+export function scannedIn(
+  { mesh }: QueryParts,
+  { type, from }: ScanRequest,
+  blocks: readonly Uint8Array[],
+): Scanned {
+  const headers = blocks.map(readHeader)
+  mesh.stamps.witness(headers.at(-1)?.[0]?.at ?? 0) // [stamps-follow-causes]
+  const mentions = lastOfEach(headers.flatMap((header, n) => mentionsIn(type, from + n, header)))
+  return { to: from + blocks.length, mentions }
+}
+
+type Sized = Stored & { readonly bytes: number }
+
+/** The part of a request that is loaded at one time. */
+interface Wave extends StatesRequest {
+  /** The bytes that each of its states may have. */
+  readonly expected: number
+  /** The bytes of its largest state or content so far. */
+  largest: number
+  /** The bytes that the answer can still take. */
+  room: number
+  /** Only for a read. */
+  readonly unsent: UnsentAnswer | undefined
+  /** The actors that have found no room. */
+  readonly left: Set<ActorKey>
+}
+
+/** For an actor with about so many bytes [full-answer-makes-nothing], [busy-link-gets-small-answers]. */
+function isLeftOut(wave: Wave, key: ActorKey, bytes: number): boolean {
+  const { room, actors, left, unsent } = wave
+  if (room <= 0 && key !== actors[0]![0]) left.add(key)
+  if (unsent?.hasRoomFor(bytes) === false) left.add(key)
+  wave.largest = Math.max(wave.largest, bytes)
+  return left.has(key)
+}
+
+function addTo(wave: Wave, content: Content): Content {
+  const bytes = sizeOf(content)
+  wave.room -= bytes
+  wave.unsent?.add(bytes)
+  wave.largest = Math.max(wave.largest, bytes)
+  return content
+}
+
+export class FeedService {
+  /** Those of the current boot. */
+  tails: JournalTails | undefined
+  /** By type: the bytes that its next state may have. It halves with each wave of smaller ones. */
+  readonly #expected = new Map<string, number>()
+  readonly #parts: QueryParts
+  /** For the sleeping actors of all requests. */
+  readonly #loads: ByteSemaphore
+
+  constructor(parts: QueryParts) {
+    const { mesh } = parts
+    this.#parts = parts
+    this.#loads = new ByteSemaphore(parts.limits.readBytes)
+    mesh.answer(TAIL, (asked) => this.#tail(asked))
+    mesh.answer(SCAN, async (asked) => (await scan(parts, asked)) ?? refuse('does not hold these blocks'))
+    const reads = new UnsentAnswers(parts)
+    // A feed has only one request at a time.
+    mesh.answer(STATES, (asked, from) =>
+      asked.want.kind === 'read'
+        ? reads.make(from, (unsent) => this.#states(asked, unsent))
+        : this.#states(asked),
+    )
+  }
+
+  async #tail({ journal, type, flush, after, changes }: TailRequest): Promise<Tail> {
+    const { journals, host } = this.#parts.hosting()
+    const tails = this.tails ?? refuse('hosts no actors yet')
+    const info = this.#parts.types.find(type)
+    const { checkpoint, checkpointPerMethod } = info ? optionsOf(info.type) : {}
+    if (flush && (checkpoint ?? checkpointPerMethod) !== undefined) {
+      await host.written(type)
+      // The changes may have gone into a journal that the reader does not know.
+      if (journals.isRolled(journal)) refuse('has begun another journal')
+    }
+    const tail = (): Tail => tails.tail(journal, type) ?? refuse('does not write that journal at present')
+    if (after !== undefined && tail().ofType <= after) await tails.nextRecord(type, TAIL_WAIT_MS)
+    const found = tail()
+    const mentions = changes && tails.recent(journal, type, changes.from)
+    if (!changes || !mentions?.length) return found
+    return { ...found, mentions, states: await this.#statesWith(mentions, changes) }
+  }
+
+  /** Saves the reader a round trip. A writer is usually still the owner of the actors that it has just changed. */
+  async #statesWith(
+    mentions: readonly Mention[],
+    { known, want }: NonNullable<TailRequest['changes']>,
+  ): Promise<Tail['states']> {
+    const { mesh, clock } = this.#parts
+    const actors = mentions
+      .values()
+      .filter(([, , , , , , changedAt]) => changedAt === undefined || !covers(known, changedAt))
+      .flatMap(([actor]) => {
+        const shard = mesh.registry!.shards.of(actor)
+        return shard?.owner === mesh.boot ? [[actor, shard.epoch] as const] : []
+      })
+      .take(NAMES_PER_BATCH)
+      .toArray()
+    if (actors.length === 0) return undefined
+    const states = this.#states({ actors, want, isBackground: false }).catch(() => undefined) // The reader asks again.
+    const answer = await within(clock, states, TAIL_STATES_MS, undefined)
+    return answer && [actors, answer]
+  }
+
+  async #states(asked: StatesRequest, unsent?: UnsentAnswer): Promise<Uint8Array> {
+    const { mesh } = this.#parts
+    const found: (Latest | null)[] = []
+    let total = 0
+    while (found.length < asked.actors.length) {
+      const type = typeOfActor(asked.actors[0]![0])
+      const expected = this.#expected.get(type) ?? ANSWER_BYTES
+      const fitting = Math.min(
+        asked.isBackground ? BACKGROUND_LOADS : LOADS_AT_A_TIME,
+        Math.floor((ANSWER_BYTES - total) / expected),
+      )
+      if (fitting < 1 && found.length > 0) break
+      const actors = asked.actors.slice(found.length, found.length + Math.max(1, fitting))
+      const wave: Wave = {
+        ...asked,
+        actors,
+        expected,
+        unsent,
+        largest: 1,
+        room: ANSWER_BYTES - total,
+        left: new Set(),
+      }
+      if (asked.isBackground)
+        await mesh.background.spend(
+          'backfill',
+          actors.length * LOAD_COST,
+          actors.length * (this.#expected.get(type) ?? 0),
+        )
+      const loaded = await Promise.all(actors.map(([actor, epoch]) => this.#lookUp(actor, epoch, wave)))
+      this.#expected.set(type, Math.max(wave.largest, expected / 2))
+      for (const [n, newest] of loaded.entries()) {
+        if (wave.left.has(actors[n]![0])) return encode(found)
+        total += newest?.[2] ? sizeOf(newest[2]) : 0
+        if (total > ANSWER_BYTES && found.length > 0) return encode(found)
+        found.push(newest)
+      }
+    }
+    return encode(found)
+  }
+
+  /** [feed-never-goes-back]: the owner in an epoch has all records up to it. Without an owner, the segments have. */
+  async #lookUp(key: ActorKey, epoch: number, asked: Wave): Promise<Latest | null> {
+    const { mesh, reader, makeRef } = this.#parts
+    const shard = mesh.registry?.shards.of(key)
+    if (shard?.epoch !== epoch) return refuse(`does not have the shard of ${key} at present`)
+    if (shard.owner !== null) return this.#withResident(key, asked, (resident) => this.#read(resident, asked))
+    const newest = await newestOf(reader, key, shard.segments, shard)
+    const isRead = asked.want.kind === 'read'
+    let resolved: Replayed | undefined
+    if ((isRead || this.#showsRows(key, asked)) && newest !== undefined && newest.wakeAt === undefined) {
+      const services = { reader, makeRef, slicing: this.#parts }
+      const stored = await restore(services, key, newest)
+      const { prepared } = stored.taskQueue
+      if (prepared && (isRead || prepared.moves))
+        resolved = await this.#parts.hosting().host.afterOutcome(shard, stored)
+    }
+    const journal = newest?.segment.journal
+    const last = resolved ? { ...newest!, absence: resolved.absence } : newest
+    const resident = { key, shard, activation: undefined, last, newest, journal, written: newest }
+    return this.#read(resident, asked, undefined, resolved)
+  }
+
+  /** In a deployment, a reader may have an index that the class here lacks. */
+  #showsRows(key: ActorKey, { want }: Wave): boolean {
+    return want.kind === 'rows' || indexesOf(this.#parts.types.find(typeOfActor(key))).length > 0
+  }
+
+  /** [prepared-keys-hold-index], [reads-wait-for-outcome] */
+  #withResident<Result>(
+    key: ActorKey,
+    asked: Wave,
+    work: (resident: Resident) => Promise<Result>,
+  ): Promise<Result> {
+    const { host } = this.#parts.hosting()
+    if (asked.want.kind === 'read') return host.withSettled(key, work)
+    return this.#showsRows(key, asked)
+      ? host.withResolved(key, ({ moves }) => moves !== undefined, work, PREPARED_WAIT_MS)
+      : host.withResident(key, work)
+  }
+
+  /** `instead`: the state to show, if that is not the one in the actor's newest record. */
+  async #read(
+    resident: Resident,
+    asked: Wave,
+    conversion?: Conversion,
+    instead?: Sized,
+  ): Promise<Latest | null> {
+    const { want } = asked
+    if (want.kind !== 'read' && want.kind !== 'rows')
+      return this.#readState(resident, asked, conversion, instead)
+    const { committed, image } = this.#parts.commits().asOf(resident.key, want.cut)
+    const { incarnation = 0, sequence = 0 } = resident.last ?? {}
+    const last = image ? { incarnation, sequence, absence: image.absence } : resident.last
+    const moves = resident.activation?.log.now?.taskQueue.prepared?.moves
+    const held = moves && rowMoves(decode(moves))
+    const latest = await this.#readState({ ...resident, last }, asked, conversion, image ?? instead)
+    // After a conversion, the state was read again.
+    if (latest === null || latest[3] !== undefined) return latest
+    return [latest[0], latest[1], latest[2], committed, held]
+  }
+
+  async #readState(
+    resident: Resident,
+    asked: Wave,
+    conversion: Conversion | undefined,
+    instead: Sized | undefined,
+  ): Promise<Latest | null> {
+    const { key, shard, last, written, activation } = resident
+    const log = activation?.log.now
+    if (last === undefined) return [0, 0]
+    if (conversion === undefined && log?.durable === log?.sequence && this.#comesAnyway(resident, asked))
+      return null
+    const { incarnation, sequence, absence } = last
+    const { reader, makeRef, types, shapes, mesh } = this.#parts
+    const { kind } = asked.want
+    const whyNoHost = kind === 'converted' || kind === 'rows' ? whyStranded(this.#parts, shard) : ''
+    if (kind === 'converted' && !isTombstone(last) && !whyNoHost) return this.#convert(resident, last, asked)
+    const cached = log === undefined && !absence && !instead ? this.#cached(resident, asked) : undefined
+    if (cached !== undefined)
+      return isLeftOut(asked, key, sizeOf(cached)) ? null : [incarnation, sequence, addTo(asked, cached)]
+    const services = { reader, makeRef, slicing: this.#parts }
+    const load = () => restore(services, key, { ...written!, incarnation }, kind !== 'read')
+    const stored = absence ? undefined : (instead ?? log ?? (await this.#loads.run(asked.expected, load)))
+    if (stored && !log && !instead && kind === 'read') reader.records.keepState(key, written!, stored)
+    if (stored !== undefined && conversion === undefined && this.#needsConversion(resident, stored, asked)) {
+      // A new index would write every state again, and leave no room for the deletions that free the disk.
+      if (asked.isBackground && mesh.quota.isExhausted) throw mesh.quota.error()
+      const { host } = this.#parts.hosting()
+      const { conversion: made } = await host.withResident(key, (now) =>
+        host.convert(now, asked.want.kind === 'states' && asked.want.version !== undefined),
+      )
+      if (kind === 'rows' && typeof made === 'object' && made.isSuspected) refuse(waitsFor(key)) // [suspected-rows-are-awaited]
+      return this.#withResident(key, asked, (now) => this.#read(now, asked, made))
+    }
+    let unfit = typeof conversion === 'object' ? conversion.why : undefined
+    if (stored && whyNoHost && !(await shapes.canUse(types.find(typeOfActor(key))!, key, stored)))
+      unfit = `it has no host that could convert its state: ${whyNoHost}`
+    if (stored && isLeftOut(asked, key, stored.bytes)) return null
+    // The state is taken first, because a busy actor always has a record that is not acknowledged yet.
+    const taken = stored && this.#contentOf(resident, stored, asked, unfit)
+    const [content] = await Promise.all([taken, log?.whenDurable(sequence)]) // [durable-before-output]
+    return content ? [incarnation, sequence, content] : [incarnation, sequence]
+  }
+
+  /** The state of a sleeping actor, if it is in memory as the reader wants it. */
+  #cached({ key, shard, written }: Resident, asked: Wave): Content | undefined {
+    const { reader, shapes, types, mesh } = this.#parts
+    const { want } = asked
+    if ((want.kind !== 'read' && want.kind !== 'states') || shard.owner === null) return undefined
+    const cached = reader.records.stateOf(key, written!)
+    if (!cached || !shapes.fits(types.find(typeOfActor(key))!, cached)) return undefined
+    const { state, version, fields, init } = cached
+    return (want.version ?? version) < version
+      ? undefined
+      : { version, state: [state, fields, init], owner: mesh.boot }
+  }
+
+  /** [converted-once]. During a downgrade, only the pass converts. */
+  #needsConversion({ key, shard, activation }: Resident, stored: Stored, { want }: Wave): boolean {
+    const { types, shapes, mesh } = this.#parts
+    if (want.kind === 'stored' || shard.owner === null || activation?.live) return false
+    const info = types.find(typeOfActor(key))!
+    const isTakenBack = downgradeTarget(mesh.registry!, info.name, info.version) !== undefined
+    return !isTakenBack && !shapes.fits(info, stored)
+  }
+
+  async #convert(
+    resident: Resident,
+    { incarnation, sequence, absence }: NonNullable<Resident['last']>,
+    asked: Wave,
+  ): Promise<Latest> {
+    const { hosting, types, mesh } = this.#parts
+    const { key, shard } = resident
+    if (shard.owner === null) return refuse(`does not have the shard of ${key} at present`)
+    const { conversion, bytes } = await hosting().host.convert(resident, false)
+    asked.largest = Math.max(asked.largest, bytes)
+    if (conversion === 'converted') void mesh.background.spend('migration', 1, bytes) // The next wave waits for it.
+    if (absence) return [incarnation, sequence]
+    const { version } = types.find(typeOfActor(key))!
+    const outcome =
+      typeof conversion === 'object'
+        ? { unfit: conversion.why }
+        : { wasConverted: conversion === 'converted' }
+    return [incarnation, sequence, { version, ...outcome }]
+  }
+
+  /** Whether the reader meets the name's newest record elsewhere in its pass. */
+  #comesAnyway({ journal, written }: Resident, { unless }: StatesRequest): boolean {
+    const ordinal = journal && this.#parts.mesh.registry!.journals.get(journal)?.ordinal
+    const block = written?.blocks.at(-1)
+    if (unless === undefined || ordinal === undefined || block === undefined) return false
+    return covers(unless.cut, [ordinal, block]) && (ordinal !== unless.at[0] || block >= unless.at[1])
+  }
+
+  /** Reads the state at once, before its next change. */
+  #contentOf(
+    resident: Resident,
+    stored: Sized,
+    asked: Wave,
+    unfit: string | undefined,
+  ): Content | Promise<Content> {
+    const { types, shapes, mesh } = this.#parts
+    const { key, shard } = resident
+    const { want } = asked
+    const { version } = stored
+    const isReadable = (host: Able): boolean => versionAt(host, typeOfActor(key)) >= version
+    // As after a rollback without a downgrade. The index must not wait for that.
+    if (
+      want.kind === 'rows' &&
+      shard.owner === null &&
+      !liveHostsOf(mesh.registry!, typeOfActor(key)).some(isReadable)
+    )
+      return { version, unfit: `no running host has a class for its version, ${version}` }
+    const info = shard.owner === null ? undefined : types.find(typeOfActor(key))
+    // Until the older release has replaced this one, its indexes go on with the states that were taken back. Its feeds
+    // wait, because a copy would keep what they gave [feed-fits-class].
+    const isTakenBack =
+      info !== undefined &&
+      stored.version < info.version &&
+      downgradeTarget(mesh.registry!, info.name, info.version) !== undefined
+    const older = want.kind === 'read' && unfit === undefined ? (want.version ?? version) : version
+    // During a deployment, the pages of the former release go on.
+    if (older < version && version === info?.version && info.type.downgrade) {
+      try {
+        const back = shapes.downgraded(info, key, stored, older)
+        return { ...this.#describe(resident, undefined, back, asked, undefined), wasConverted: true }
+      } catch (error) {
+        if (!(error instanceof UnfitState)) throw error
+        return { version, unfit: error.message } // The other states of the request are still of use.
+      }
+    }
+    if (!isTakenBack || want.kind !== 'rows') return this.#describe(resident, info, stored, asked, unfit)
+    const asStored = this.#describe(resident, undefined, stored, asked, undefined)
+    return shapes.preview(info, key, stored).then(
+      (newer) =>
+        isLeftOut(asked, key, stored.bytes)
+          ? asStored
+          : {
+              ...this.#describe(resident, info, newer, asked, undefined),
+              ...(asStored.state && { version: asStored.version, state: asStored.state }),
+            },
+      (error: Error) =>
+        error instanceof SuspectedState
+          ? refuse(waitsFor(key))
+          : { version: asStored.version, unfit: error.message },
+    )
+  }
+
+  /** `info`: the class that makes the rows. */
+  #describe(
+    { key }: Resident,
+    info: TypeInfo | undefined,
+    stored: Stored,
+    wave: Wave,
+    unfit: string | undefined,
+  ): Content {
+    const { want } = wave
+    const { limits, shapes, mesh } = this.#parts
+    const { version } = stored
+    const encoded = (): Content['state'] => {
+      const state = encode(stored.state)
+      return [state.length > limits.maxBytes ? new Uint8Array() : state, stored.fields, stored.init]
+    }
+    if (want.kind !== 'rows')
+      return addTo(wave, { version, state: encoded(), unfit, owner: info && mesh.boot })
+    if (unfit !== undefined) return { version, unfit, isSkipped: stored.fields.includes(SKIPPED) }
+    const rows = want.indexes.map(([name]): ActorRows | null => {
+      const index = indexesOf(info).find((each) => each.name === name)
+      if (index === undefined) return null
+      const kept = keptEntriesOf(stored, index)
+      return kept ? [index.definition, kept] : rowsOf(shapes, index, key, stored.state)
+    })
+    const areAlike = want.indexes.every(([, definition], n) => rows[n]?.[0] === definition)
+    const made = { version, rows, shape: hash53(`${version} ${stored.fields}`) }
+    return addTo(wave, areAlike || version !== want.version ? made : { ...made, state: encoded() })
+  }
+}
+
+const waitsFor = (key: ActorKey): string =>
+  `cannot make rows yet, because ${quarantineReason({ key }, START)}`
+
+function refuse(why: string): never {
+  throw new Error(why)
+}

@@ -1,0 +1,62 @@
+// A read of an index or of states is tried again and again, through failovers and moves, until its time is over.
+
+import { parseActorKey } from '../../../../mesh/ids.ts'
+import { CallCancelledError, MeshUnavailableError } from '../../../api/errors.ts'
+import type { QueryOptions } from '../../../api/indexes.ts'
+import { outside } from '../../../api/running-call.ts'
+import { about } from '../../../kernel/call/call-errors.ts'
+import { anySignal, unlessAborted } from '../../../kernel/call/cancellation.ts'
+import { timeoutOf } from '../../../kernel/call/client.ts'
+import { currentScope } from '../../../kernel/call/scope.ts'
+import { Backoff, sleep, within } from '../../../ports/timing.ts'
+import { type QueryParts, RETRY_MS } from '../parts.ts'
+
+type Parts = Pick<QueryParts, 'clock' | 'turns'>
+
+/** Resolves with a result, or with the reason for another attempt. Rejects only if no later one can succeed. */
+type Attempt<Result> = () => Promise<Result | string>
+
+interface Read<Result> {
+  /** What is read, for errors. */
+  readonly title: string
+  readonly options: QueryOptions
+  readonly attempt: Attempt<Result>
+  /** False for a result that may get better. It may also throw. */
+  readonly isFinal?: (result: Result, waitedMs: number) => boolean
+}
+
+/** Rejects with MESH_UNAVAILABLE after `timeoutMs`, and with CALL_CANCELLED. */
+export function persist<Result extends object>(parts: Parts, read: Read<Result>): Promise<Result> {
+  // If a method passes the error on, it must not say that the method's own call was not executed.
+  const result = attempts(parts, read).catch((error: unknown) =>
+    Promise.reject(about(parseActorKey(read.title), error)),
+  )
+  return currentScope()?.waits?.leaving(result) ?? result
+}
+
+async function attempts<Result extends object>(
+  { clock, turns }: Parts,
+  { title, options, attempt, isFinal }: Read<Result>,
+): Promise<Result> {
+  const [since, timeoutMs] = [clock.now(), timeoutOf(options)]
+  const scope = currentScope()
+  const signal = anySignal(options.signal, scope?.signal)
+  const cancelled = (): Error =>
+    new CallCancelledError(`the query of ${title} was cancelled`, { executed: 'no' })
+  await scope?.pass() // The calls before this one are durable then, so the read sees them.
+  let last: Result | string = 'no peer has answered in time'
+  for (const pause = new Backoff(...RETRY_MS); ; await sleep(clock, pause.next())) {
+    const leftMs = Math.max(0, since + timeoutMs - clock.now())
+    const next: Promise<Result | string> = outside(() =>
+      within(clock, Promise.resolve(turns.take(attempt)), leftMs, last),
+    )
+    last = await unlessAborted(signal, next, cancelled)
+    const waitedMs = clock.now() - since
+    if (typeof last !== 'string' && isFinal?.(last, waitedMs) !== false) return last
+    if (typeof last === 'string' && waitedMs >= timeoutMs)
+      throw new MeshUnavailableError(
+        `${title} cannot be read at present: ${last}. "mesh status" says what is missing`,
+        { executed: 'no' },
+      )
+  }
+}

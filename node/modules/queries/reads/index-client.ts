@@ -1,0 +1,290 @@
+// Asks the replicas of one index, this peer's first, until one answers.
+
+import { decodeUser, encode } from '../../../../checkpoint/records/codec.ts'
+import { VALUE } from '../../../../checkpoint/records/patches.ts'
+import { reasonOf } from '../../../../checkpoint/store/errors.ts'
+import { capabilityAt } from '../../../../mesh/capabilities.ts'
+import { actorKey, type BootId, parseActorKey } from '../../../../mesh/ids.ts'
+import { CursorExpiredError, IndexNotReadyError } from '../../../api/errors.ts'
+import type { IndexPage, IndexStatus, QueryOptions } from '../../../api/indexes.ts'
+import { outside } from '../../../api/running-call.ts'
+import type { Watch, WatchState } from '../../../api/watch.ts'
+import { checkCaller } from '../../../driver/rights.ts'
+import { about } from '../../../kernel/call/call-errors.ts'
+import { type InternalOptions, ON_COST } from '../../../kernel/call/internal-options.ts'
+import { currentScope, type InTransaction } from '../../../kernel/call/scope.ts'
+import { ATTEMPT_MS } from '../../../kernel/transaction/limits.ts'
+import { Backoff, Debounce, Signal, sleep } from '../../../ports/timing.ts'
+import { type FollowedInput, Reader, type Relay } from '../../watches/reader.ts'
+import { currentReading } from '../../watches/reading.ts'
+import { NO_COMMITS, NOT_BEGUN } from '../../watches/subscription.ts'
+import { followingValue } from '../../watches/values.ts'
+import { refuseInTransaction } from '../feed/changes.ts'
+import { ANSWER_MS, BUILDING_MS, QUERY_MS, type QueryParts, RETRY_MS, STALE_MS } from '../parts.ts'
+import type { Selection } from '../query-requests.ts'
+import {
+  type OfTransaction,
+  QUERY,
+  type QueryAnswer,
+  type QueryRequest,
+  type RangeRead,
+  WATCH_WAIT_MS,
+} from '../query-requests.ts'
+import { digestOfResult } from '../replica/index-service.ts'
+import type { StoredPage } from '../replica/index-table.ts'
+import { rankedHosts, replicasFor } from '../rows/index-hosts.ts'
+import { indexesOf } from '../rows/indexes.ts'
+import { coveredBy } from '../rows/selection.ts'
+import { persist } from './attempts.ts'
+import { type IndexName, type InvokeIndex, noSuchIndex, pageCursor } from './index-ref.ts'
+import { type PageSource, pageWithStates } from './page-states.ts'
+import type { RangeReads } from './range-reads.ts'
+import { attemptStates, watchedStates } from './state-reads.ts'
+
+/** A watch rests between two requests: at least this long, and several times as long as its replica has read. */
+const REST_MS = 20
+const REST_PER_COST = 4
+
+/** `by`: the boot of its replica. That has caught up with the registry for it. */
+type Answer = QueryAnswer & { readonly by?: BootId }
+/** The answer of the replica that is furthest ahead, or why none has answered. */
+type Attempt = Answer | string
+
+type IndexClientParts = QueryParts & { readonly ranges: RangeReads }
+
+export class IndexClient implements InvokeIndex {
+  readonly #parts: IndexClientParts
+  readonly name: IndexName
+  readonly #title: string
+  readonly #nextId: () => string
+
+  constructor(parts: IndexClientParts, name: IndexName, nextId: () => string) {
+    this.#parts = parts
+    this.name = name
+    this.#title = `${name.type}.indexes.${name.index}`
+    this.#nextId = nextId
+  }
+
+  async select(selection: Selection, options: QueryOptions): Promise<unknown> {
+    if (selection.states) return this.#withStates(selection, options)
+    const [transaction, reading] = [currentScope()?.transaction, currentReading()]
+    if (transaction) return transaction.waitFor(this.#selectIn(transaction, selection, options))
+    if (reading === undefined) return this.#resultOf(await this.#query(selection, options))
+    const { bytes } = await this.#own(
+      reading.read(this.#parts.indexInput(this.name.type, this.name.index, selection)),
+    )
+    return decodeUser(bytes, this.#parts.makeRef)
+  }
+
+  /** Shows the transaction its own changes, and leaves the range for its commit to validate (range-reads.ts). */
+  async #selectIn(
+    transaction: InTransaction,
+    selection: Selection,
+    options: InternalOptions,
+  ): Promise<unknown> {
+    const { ranges } = this.#parts
+    const { type, index } = this.name
+    const definition = this.#definition
+    const attempt = () => ranges.marks(type).catch(reasonOf)
+    const [marks, own] = await Promise.all([
+      persist(this.#parts, { title: this.#title, options, attempt }), // [mark-before-read]
+      transaction.changedRows(type, encode({ index, definition })),
+    ])
+    const answer = await this.#query(selection, options, { definition, own })
+    const range = { index, definition, selection: coveredBy(selection, answer.following) }
+    transaction.addRange(encode({ type, range, marks } satisfies RangeRead))
+    return this.#resultOf(answer)
+  }
+
+  /** The order is no part of the encoded result, or a watch would take each answer for a change. */
+  #resultOf({ result, orders = [], isReordered }: QueryAnswer): unknown {
+    if (isReordered)
+      throw new CursorExpiredError(
+        `a release may have changed keys of ${this.#title} since the page before. Begin again with the first page, without "after"`,
+      )
+    const found = decodeUser(result!, this.#parts.makeRef) as StoredPage | number
+    return typeof found === 'number'
+      ? found
+      : { ...found, next: found.next && pageCursor(found.next, orders) }
+  }
+
+  async status(options: QueryOptions): Promise<IndexStatus> {
+    return this.#query(undefined, options)
+  }
+
+  watch(selection: Selection, options: QueryOptions): Watch<unknown> {
+    return new Reader({
+      target: { key: parseActorKey(this.#title) },
+      method: 'watch',
+      options,
+      clock: this.#parts.clock,
+      follow: (listener, relay) => outside(() => this.follow(selection, listener, relay)),
+    })
+  }
+
+  #query(
+    selection: Selection | undefined,
+    options: InternalOptions,
+    transaction?: OfTransaction,
+  ): Promise<Answer> {
+    // A transaction has to learn the reason before its attempt expires.
+    const { timeoutMs: patienceMs = transaction ? ATTEMPT_MS / 2 : BUILDING_MS } = options
+    const isFinal = (answer: QueryAnswer, waitedMs: number): boolean => {
+      if (answer.ready || selection === undefined) return true
+      if (waitedMs < patienceMs) return false
+      throw this.#notReady(answer)
+    }
+    const attempt = () => this.#attempt({ selection, ...(transaction && { transaction }) }, options[ON_COST])
+    return persist(this.#parts, { title: this.#title, options, attempt, isFinal })
+  }
+
+  async #withStates(selection: Selection, options: QueryOptions): Promise<IndexPage> {
+    const { type, index, info } = this.name
+    refuseInTransaction()
+    const followed = { type, info, isUntyped: info === undefined }
+    const reading = currentReading()
+    const read: PageSource['read'] = async () => {
+      const answer = reading ? undefined : await this.#query(selection, options)
+      const page = (
+        answer ? this.#resultOf(answer) : await this.select({ ...selection, states: undefined }, options)
+      ) as IndexPage
+      const names = [...new Set(page.rows.map(({ name }) => name))]
+      const actors = names.map((name) => actorKey(type, name))
+      const attempt = () =>
+        attemptStates(this.#parts, followed, actors, options, answer?.by === this.#parts.mesh.boot)
+      const states = await (reading
+        ? watchedStates(this.#parts, reading, followed, actors)
+        : persist(this.#parts, { title: this.#title, options, attempt }))
+      return [page, new Map(names.map((name, n) => [name, states[n]!]))]
+    }
+    const declared = indexesOf(info).find(({ name }) => name === index)
+    return pageWithStates(selection, { type, shapes: this.#parts.shapes, index: declared, read })
+  }
+
+  /** If a method passes the error on, it must not say that the method's own call was not executed. */
+  #own<Result>(work: Promise<Result>): Promise<Result> {
+    return work.catch((error: unknown) => Promise.reject(about(parseActorKey(this.#title), error)))
+  }
+
+  #notReady({ why }: QueryAnswer): Error {
+    return new IndexNotReadyError(`${this.#title} is not ready: ${why}`)
+  }
+
+  /** Rejects only if no later attempt can succeed. */
+  async #attempt(
+    asked: Pick<QueryRequest, 'selection' | 'transaction' | 'watch' | 'cut'>,
+    onCost?: Relay['onCost'],
+  ): Promise<Attempt> {
+    const { requests, checkOpen, mesh } = this.#parts
+    const { type, index } = this.name
+    checkOpen()
+    checkCaller(mesh, 'reading an index')
+    const hosts = this.#hosts()
+    if (hosts.length === 0) return this.#whyNoHost()
+    const refusals: string[] = []
+    let best: QueryAnswer | undefined
+    for (const boot of hosts)
+      try {
+        const timeoutMs = QUERY_MS + (asked.watch?.seen ? WATCH_WAIT_MS : 0)
+        const answer = await requests.ask(boot, QUERY, { type, index, ...asked }, timeoutMs)
+        if (answer.costMs !== undefined) onCost?.(answer.costMs) // also if nobody waits any more
+        if (answer.ready && !answer.isReordered) return asked.selection ? { ...answer, by: boot } : answer
+        if (answer.ready || answer.progress > (best?.progress ?? -1)) best = answer
+      } catch (error) {
+        refusals.push(reasonOf(error))
+      }
+    return best ?? refusals.join('; ')
+  }
+
+  #hosts(): readonly BootId[] {
+    const { registry, self } = this.#parts.mesh
+    const { type, index } = this.name
+    return registry ? replicasFor(registry, type, index, this.#definition, self).map(({ boot }) => boot) : []
+  }
+
+  /** Undefined if the asker's class lacks the index. */
+  get #definition(): string | undefined {
+    return indexesOf(this.name.info).find(({ name }) => name === this.name.index)?.definition
+  }
+
+  async #whyNoHost(): Promise<string> {
+    const { mesh } = this.#parts
+    const { type, index, info } = this.name
+    const behind = await mesh.catchUp(ANSWER_MS).catch(reasonOf)
+    if (behind) return behind
+    if (info !== undefined || rankedHosts(mesh.registry!, type, index).length > 0)
+      return 'no host with that index is running'
+    const names = mesh
+      .registry!.peers.values()
+      .flatMap((peer) => Object.keys(capabilityAt(peer, type)?.indexes ?? {}))
+    throw noSuchIndex(type, index, [...new Set(names)])
+  }
+
+  /** Each request waits at its replica for another result than the last. */
+  follow(
+    selection: Selection,
+    listener: (state: WatchState<unknown>) => void,
+    relay?: Relay,
+    cut?: number,
+  ): FollowedInput {
+    const { clock, readers } = this.#parts
+    const id = this.#nextId()
+    const interrupt = new Signal(clock)
+    const pause = new Backoff(...RETRY_MS)
+    const awaitingFresh: (() => void)[] = []
+    let state: WatchState<unknown> = NOT_BEGUN
+    let failed: Attempt = ''
+    let isStopped = false
+    let commits = NO_COMMITS
+    const tell = (changes: Partial<WatchState<unknown>>): void => {
+      state = { ...state, ...changes }
+      listener(state)
+    }
+    const stale = new Debounce(clock, STALE_MS, () => state.live && tell({ live: false }))
+
+    const step = async (): Promise<void> => {
+      const awaited = awaitingFresh.length
+      // Only an answer proves that a value is fresh, so the replica must not hold the request then.
+      const seen = awaited > 0 || failed !== '' ? '' : (state.position ?? '')
+      const asking = this.#attempt({ selection, watch: { id, seen }, cut }, relay?.onCost)
+      const attempt = await (seen === '' ? asking : readers.waiting(interrupt.unless(asking)))
+      if (attempt === undefined || isStopped) return
+      if (typeof attempt === 'string' || !attempt.ready) {
+        failed = attempt
+        stale.ask()
+        return sleep(clock, pause.next())
+      }
+      const { result, costMs = 0 } = attempt
+      const position = result && digestOfResult(result)
+      commits = { committed: attempt.committed ?? Number.POSITIVE_INFINITY, by: attempt.by ?? '' }
+      failed = ''
+      stale.stop()
+      pause.reset()
+      if (!attempt.isSeen && (position === undefined || position !== state.position || !state.live)) {
+        const value = followingValue(state.value, [VALUE, this.#resultOf(attempt)])
+        tell({ value, position, hasValue: true, live: true })
+      }
+      for (const resolve of awaitingFresh.splice(0, awaited)) resolve()
+      if (awaitingFresh.length === 0)
+        await interrupt.wait(Math.min(QUERY_MS, REST_MS + REST_PER_COST * costMs))
+    }
+    const run = async (): Promise<void> => {
+      while (!isStopped) await step()
+    }
+    readers.reading(run()).catch((error: Error) => tell({ isOver: true, error }))
+    return {
+      why: () => (typeof failed === 'string' ? failed : this.#notReady(failed)),
+      commits: () => commits,
+      fresh: () =>
+        new Promise((resolve) => {
+          awaitingFresh.push(resolve)
+          interrupt.raise()
+        }),
+      stop: () => {
+        isStopped = true
+        stale.stop()
+        interrupt.raise()
+      },
+    }
+  }
+}

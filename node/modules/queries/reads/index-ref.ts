@@ -1,0 +1,234 @@
+// The reference to an index that an app gets. It checks each query, and turns it into a selection of sortable texts.
+
+import { decode, encode } from '../../../../checkpoint/records/codec.ts'
+import { tuple } from '../../../../checkpoint/shapes.ts'
+import type { ActorClass } from '../../../api/actor.ts'
+import { BadInputError } from '../../../api/errors.ts'
+import type {
+  CountsPage,
+  IndexPage,
+  IndexQuery,
+  IndexRange,
+  IndexRef,
+  IndexStatus,
+  KeyPart,
+  QueryOptions,
+} from '../../../api/indexes.ts'
+import { checkDefined, checkNames } from '../../../api/option-names.ts'
+import type { Watch } from '../../../api/watch.ts'
+import { checkType, makeTarget } from '../../../kernel/call/target.ts'
+import type { ActorTypes } from '../../../kernel/type/known-types.ts'
+import { refuseReserved } from '../../../kernel/type/reserved.ts'
+import type { TypeInfo } from '../../../kernel/type/type-info.ts'
+import type { Position, Selection } from '../query-requests.ts'
+import { MOST_PREFIXES, MOST_ROWS, orderNames, position } from '../query-requests.ts'
+import { BEYOND, type PartType, partsOf, sortable, spanOf, typeOfPart } from '../rows/index-keys.ts'
+import { indexesOf } from '../rows/indexes.ts'
+import { earlier, later } from '../rows/selection.ts'
+
+const DEFAULT_ROWS = 100
+/** More than a key and a name take. */
+const AFTER_CHARACTERS = 8192
+const RANGE = { prefix: true, prefixes: true, gt: true, gte: true, lt: true, lte: true }
+export const RANGE_NAMES = Object.keys(RANGE)
+const QUERY = { ...RANGE, reverse: true, limit: true, after: true }
+
+export interface IndexName {
+  readonly type: string
+  readonly index: string
+  /** The asker's class, if it has the index. */
+  readonly info: TypeInfo | undefined
+}
+
+/** Throws BadInputError. */
+export function queriedType(types: ActorTypes, given: string | ActorClass): Omit<IndexName, 'index'> {
+  const info = types.find(given)
+  const type = info?.name ?? String(given)
+  checkType(type)
+  refuseReserved(type)
+  return { type, info }
+}
+
+/** Throws BadInputError. */
+export function queriedIndex(types: ActorTypes, given: string | ActorClass, index: string): IndexName {
+  const { type, info } = queriedType(types, given)
+  const names = indexesOf(info).map(({ name }) => name)
+  if (names.includes(index)) return { type, index, info }
+  // By a type's name, an index of a newer release can be read, too.
+  if (typeof given === 'string' && typeof index === 'string') return { type, index, info: undefined }
+  throw noSuchIndex(type, index, names)
+}
+
+/** The names for a read of states. Throws BadInputError. */
+export function namesIn(type: string, names: Iterable<string>): readonly string[] {
+  if (typeof names !== 'object' || names === null || !(Symbol.iterator in names))
+    throw new BadInputError(`give the names as a list: states(${type}, ['ada', 'bob'])`)
+  const some = Iterator.from(names)
+    .take(MOST_ROWS + 1)
+    .toArray()
+  if (some.length > MOST_ROWS)
+    throw new BadInputError(
+      `one read has at most ${MOST_ROWS} states. Read them in parts, or all with changes(${type}, { follow: false })`,
+    )
+  return some.map((name) => makeTarget(type, name, undefined, []).name)
+}
+
+export const noSuchIndex = (type: string, index: string, known: readonly string[]): BadInputError =>
+  new BadInputError(
+    `${type} has no index ${JSON.stringify(index)}. ${known.length > 0 ? `It has ${known.join(', ')}` : 'Declare it in its static indexes'}`,
+  )
+
+/** The operations behind a reference. A result is what the `kind` of its selection says. */
+export interface InvokeIndex {
+  select(selection: Selection, options: QueryOptions): Promise<unknown>
+  watch(selection: Selection, options: QueryOptions): Watch<unknown>
+  status(options: QueryOptions): Promise<IndexStatus>
+}
+
+export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): IndexRef {
+  const page = (async (query: IndexQuery = {}) => invoke.select(pageOf(query), options)) as IndexRef['page']
+  return {
+    page,
+    get: async (key) => {
+      const prefix = partsOf(key) as readonly KeyPart[]
+      if (prefix.length === 0) throw new BadInputError('get needs a key, and the list is empty')
+      // With a second row, the replica notices a unique value that is just changing hands.
+      return (await page({ prefix, limit: 2 })).rows[0]
+    },
+    count: async (range = {}) => (await invoke.select(countOf(range), options)) as number,
+    counts: async (query = {}) => (await invoke.select(countsOf(query), options)) as CountsPage,
+    watch: (query = {}) => {
+      const selection = pageOf(query)
+      if (!selection.states) return invoke.watch(selection, options) as Watch<IndexPage>
+      throw new BadInputError(
+        'an index is watched without states. To keep those fresh, too, read the page in a read-only method, and watch that',
+      )
+    },
+    watchCount: (range = {}) => invoke.watch(countOf(range), options) as Watch<number>,
+    watchCounts: (query = {}) => invoke.watch(countsOf(query), options) as Watch<CountsPage>,
+    status: () => invoke.status(options),
+    with: (more) => {
+      checkNames(more, { timeoutMs: true, signal: true }, 'options')
+      return makeIndexRef(invoke, { ...options, ...more })
+    },
+  }
+}
+
+type Range = Pick<Selection, 'prefixes' | 'from' | 'to' | 'types'>
+
+/** For the range of a gateway's list, which `where` names. Throws BadInputError. */
+export const checkRange = (range: IndexRange, where: string): void =>
+  void rangeOf(range, { ...RANGE, reverse: true }, where)
+
+function rangeOf(range: IndexRange, known: object, where = 'query'): Range {
+  // A promise that nobody has awaited has no bounds, so it would stand for all rows.
+  if (Object.prototype.toString.call(range) !== '[object Object]')
+    throw new BadInputError("a query is a plain object, such as { prefix: ['ada'] }")
+  checkNames(range, known, where)
+  checkDefined(range, RANGE_NAMES, where, 'to get the rows without that restriction')
+  const { gt, gte, lt, lte } = range
+  const bound = (key: unknown): string => {
+    if (partsOf(key).length > 0) return sortable(key, 'a bound')
+    throw new BadInputError(`a bound of ${where} is an empty list, which bounds nothing. Give it a value`)
+  }
+  let [from, to] = ['', BEYOND]
+  if (gte !== undefined) from = bound(gte)
+  if (gt !== undefined) from = later(from, bound(gt) + BEYOND)
+  if (lt !== undefined) to = bound(lt)
+  if (lte !== undefined) to = earlier(to, bound(lte) + BEYOND)
+  // All numbers sort before all dates. But who asks for what is older than a date does not mean all rows with a number.
+  const types = typesOf({ gt, gte, lt, lte })
+  if (types[0] !== undefined) {
+    from = later(from, spanOf(types[0]).from)
+    to = earlier(to, spanOf(types[0]).to)
+  }
+  return { prefixes: prefixesIn(range), from, to, ...(types.length > 1 && { types }) }
+}
+
+function prefixesIn({ prefix, prefixes }: IndexRange): readonly string[] {
+  if (prefixes === undefined) return [sortable(prefix === undefined ? [] : prefix, 'the prefix')]
+  if (prefix !== undefined) throw new BadInputError('a query has either a prefix or prefixes. Leave one out')
+  // An array with holes must fail, too.
+  if (!Array.isArray(prefixes) || !Array.from(prefixes).every(Array.isArray))
+    throw new BadInputError("query.prefixes must be a list of lists, such as [['ada'], ['bob']]")
+  if (prefixes.length > MOST_PREFIXES)
+    throw new BadInputError(
+      `a query has at most ${MOST_PREFIXES} prefixes, and this one has ${prefixes.length}. Make several queries`,
+    )
+  if (prefixes.some(({ length }) => length !== prefixes[0].length))
+    throw new BadInputError(
+      'query.prefixes must all have the same number of parts, because rows are merged by the parts after them',
+    )
+  return prefixes.map((parts) => sortable(parts, 'a prefix'))
+}
+
+const withoutRepeats = (range: Range): Range => ({ ...range, prefixes: [...new Set(range.prefixes)] })
+
+/** The types that the bounds demand of the parts after the prefix. */
+function typesOf(bounds: Readonly<Record<string, unknown>>): readonly PartType[] {
+  const demands: { readonly type: PartType; readonly by: string }[] = []
+  for (const [by, bound] of Object.entries(bounds))
+    for (const [at, type] of (bound === undefined ? [] : partsOf(bound)).map(typeOfPart).entries()) {
+      demands[at] ??= { type, by }
+      if (demands[at].type !== type)
+        throw new BadInputError(
+          `the bound ${demands[at].by} has a ${demands[at].type} where ${by} has a ${type}, so no row can match both. Give both the type of the key`,
+        )
+    }
+  return demands.map(({ type }) => type)
+}
+
+const UNPAGED = { reverse: false, limit: 0 }
+
+const countOf = (range: IndexRange): Selection => ({
+  kind: 'count',
+  ...withoutRepeats(rangeOf(range, RANGE)),
+  ...UNPAGED,
+})
+
+function pageOf(query: IndexQuery & { readonly states?: boolean | undefined }): Selection {
+  const range = withoutRepeats(rangeOf(query, { ...QUERY, states: true }))
+  const { states = false } = query
+  if (typeof states !== 'boolean') throw new BadInputError('query.states must be true or false')
+  return { kind: 'page', ...range, ...pagingOf(query), ...(states && { states }) }
+}
+
+function countsOf(query: IndexQuery): Selection {
+  if (query?.prefixes !== undefined) return { kind: 'counts', ...rangeOf(query, RANGE), ...UNPAGED }
+  const range = rangeOf(query, QUERY)
+  if (range.types !== undefined)
+    throw new BadInputError(
+      'the bounds of counts apply to the part by which it counts. Give each only one part',
+    )
+  return { kind: 'groups', ...range, ...pagingOf(query) }
+}
+
+function pagingOf(query: IndexQuery): Pick<Selection, 'reverse' | 'limit' | 'after' | 'orders'> {
+  const { reverse = false, limit = DEFAULT_ROWS } = query
+  if (!Number.isInteger(limit) || limit < 1 || limit > MOST_ROWS)
+    throw new BadInputError(
+      `query.limit must be a whole number from 1 to ${MOST_ROWS}. For more rows, read page after page`,
+    )
+  if (typeof reverse !== 'boolean') throw new BadInputError('query.reverse must be true or false')
+  if (query.after === undefined || query.after === null) return { reverse, limit }
+  const [after, orders] = lastRowOf(query.after) ?? []
+  if (after === undefined)
+    throw new BadInputError('query.after must be the "next" of a page. Leave it out for the first page')
+  return { reverse, limit, after, orders }
+}
+
+/** The `next` of a page, from the position of its last row and the names of the order in which it was read. */
+export const pageCursor = (last: Position, orders: readonly number[]): string =>
+  Buffer.from(encode([last, orders])).toString('base64url')
+
+const cursorFields = tuple<[Position, readonly number[]]>(position, orderNames)
+
+/** The reverse. Undefined unless it is the `next` of a page. */
+export function lastRowOf(after: unknown): readonly [last: Position, orders: readonly number[]] | undefined {
+  try {
+    if (typeof after !== 'string' || after.length > AFTER_CHARACTERS) return undefined
+    return cursorFields(decode(Buffer.from(after, 'base64url')))
+  } catch {
+    return undefined // It is no CBOR, or has another shape.
+  }
+}

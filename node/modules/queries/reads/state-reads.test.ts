@@ -1,0 +1,245 @@
+// Many states in one go, with changes and faults in the middle of a read.
+
+import { expect, expectTypeOf, test, vi } from 'vitest'
+import { runtimeMesh } from '../../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { Actor, type ActorClass } from '../../../api/actor.ts'
+import { index } from '../../../api/indexes.ts'
+import { sleep } from '../../../ports/timing.ts'
+import { STATES } from '../query-requests.ts'
+
+type State = { isOpen: boolean; at: number; coins: number }
+
+let starts = 0
+
+class Ticket extends Actor<State> {
+  static readonly options = { idleMs: 1000, transactions: ['give', 'peek'] }
+  static readonly indexes = { open: index((s: State) => s.isOpen && { key: s.at, value: s.coins }) }
+  override state = { isOpen: true, at: 0, coins: 10 }
+  protected override onActivate() {
+    starts++
+  }
+  set(changes: Partial<State>) {
+    Object.assign(this.state, changes)
+  }
+  async give(to: string) {
+    this.state.coins--
+    await this.context.actor(Ticket, to).take()
+  }
+  take() {
+    this.state.coins++
+  }
+  peek() {
+    return this.context.states(Ticket, ['t0'])
+  }
+}
+
+const release = <Class extends object>(type: Class) =>
+  Object.defineProperty(type, 'name', { value: 'Ticket' })
+
+/** Tickets t0, t1, … at the times 0, 1, … */
+async function stage(count: number, peers = 'abc') {
+  const mesh = runtimeMesh()
+  for (const name of peers) await mesh.add(name, [Ticket])
+  const { runtime } = mesh.node('a')
+  const ticket = (name: string) => runtime.ref(Ticket, name)
+  await mesh.await(Promise.all(Array.from({ length: count }, (_, at) => ticket(`t${at}`).set({ at }))))
+  const moveTo = async (host: string, name: string): Promise<void> => {
+    if (mesh.hostOf(`Ticket/${name}`) !== host) void mesh.move(`Ticket/${name}`, host)
+    await mesh.untilTrue(() => mesh.hostOf(`Ticket/${name}`) === host)
+  }
+  const open = runtime.index(Ticket, 'open')
+  await mesh.await(open.count())
+  return { mesh, ticket, moveTo, open, states: runtime.queries.states }
+}
+
+test.each(['a', 'abc'])(
+  'the peers %s give the states of names and of rows, and start no actor',
+  async (peers) => {
+    const { mesh, open, states } = await stage(300, peers)
+    await mesh.clock.run(3000)
+    starts = 0
+    const names = Array.from({ length: 300 }, (_, n) => `t${299 - n}`)
+    const found = await mesh.await(states(Ticket, ['nobody', ...names, 't299']))
+    expectTypeOf(found).toEqualTypeOf<readonly (State | undefined)[]>()
+    expect(found.map((state) => state?.at)).toEqual([undefined, ...names.map((_, n) => 299 - n), 299])
+    expect(found[1]).not.toBe(found.at(-1))
+    const first = await mesh.await(open.page({ reverse: true, limit: 2, states: true }))
+    expectTypeOf(first.rows[0]!.state).toEqualTypeOf<State>()
+    expect(first.rows[0]).toEqual({
+      name: 't299',
+      key: 299,
+      value: 10,
+      state: { isOpen: true, at: 299, coins: 10 },
+    })
+    const second = await mesh.await(open.page({ reverse: true, limit: 2, states: true, after: first.next }))
+    expect(second.rows.map(({ state }) => state.at)).toEqual([297, 296])
+    expect(starts).toBe(0)
+  },
+)
+
+test('a wrong read is refused with advice', async () => {
+  const { mesh, ticket, open, states } = await stage(1, 'a')
+  await expect(states(Ticket, 't0' as never)).rejects.toThrow(/as a list/)
+  await expect(states(Ticket, [''])).rejects.toThrow(/name must be a text/)
+  await expect(mesh.await(states('Tickte', ['t0']))).rejects.toMatchObject({ code: 'UNKNOWN_TYPE' })
+  await expect(states(Ticket, Array(1001).fill('t0'))).rejects.toThrow(/at most 1000/)
+  await expect(mesh.await(ticket('t0').peek())).rejects.toThrow(/Call a read-only method/)
+  expect(() => open.watch({ states: true } as never)).toThrow(/read-only method, and watch that/)
+})
+
+test('[states-are-fresh]: an owner that was replaced without knowing it gives no state', async () => {
+  const { mesh, moveTo, states } = await stage(1)
+  await moveTo('a', 't0')
+  await mesh.await(states(Ticket, ['t0']))
+  mesh.abandon('a')
+  await mesh.untilTrue(() => !['a', ''].includes(mesh.hostOf('Ticket/t0')))
+  await mesh.await(mesh.node('b').runtime.ref(Ticket, 't0').set({ at: 7 }))
+  const read = states(Ticket, ['t0'])
+  await mesh.clock.run(200)
+  mesh.network.heal()
+  expect(await mesh.await(read)).toMatchObject([{ at: 7 }])
+})
+
+test.each([true, false])(
+  '[reads-wait-for-outcome]: who has seen one part of a transaction sees the other, too; with rows: %s',
+  async (isOpen) => {
+    const { mesh, ticket, moveTo, states } = await stage(2)
+    for (const name of ['t0', 't1']) await mesh.await(ticket(name).set({ isOpen }))
+    await moveTo('b', 't0')
+    await moveTo('c', 't1')
+    for (let ms = 0; ms < 60; ms++) {
+      const given = ticket('t0').give('t1')
+      await mesh.await(sleep(mesh.node('a').clock, ms / 2))
+      const [from] = await mesh.await(mesh.node('b').runtime.queries.states(Ticket, ['t0']))
+      const [to] = await mesh.await(mesh.node('c').runtime.queries.states(Ticket, ['t1']))
+      expect(from!.coins + to!.coins, `${ms}`).toBeGreaterThanOrEqual(20)
+      await mesh.await(given)
+    }
+    expect(await mesh.await(states(Ticket, ['t0', 't1']))).toMatchObject([{ coins: -50 }, { coins: 70 }])
+  },
+)
+
+test.each([
+  ['leaves the index', { isOpen: false }, ['t4', 't2', 't1']],
+  ['moves within the page', { at: 9 }, ['t3', 't4', 't2']],
+  ['moves to a later page', { at: -1 }, ['t4', 't2', 't1']],
+  ['gets another value', { coins: 1 }, ['t4', 't3', 't2']],
+])('[states-fit-rows]: an actor %s between its row and its state', async (_, change, names) => {
+  const { mesh, ticket, open } = await stage(5, 'a')
+  const { peer } = mesh.node('a')
+  const ask = peer.ask.bind(peer)
+  vi.spyOn(peer, 'ask').mockImplementation(async (to, request, body, ms) => {
+    if (request.kind === STATES.kind && JSON.stringify(body).includes('"read"'))
+      await ticket('t3').set(change)
+    return ask(to, request, body, ms)
+  })
+  const { rows } = await mesh.await(open.page({ reverse: true, limit: 3, states: true }))
+  expect(rows.map(({ name }) => name)).toEqual(names)
+  for (const { key, value, state } of rows) expect(state).toEqual({ isOpen: true, at: key, coins: value })
+})
+
+test('[states-fit-rows]: a reader whose function differs from that of the rows misses none of them', async () => {
+  const { mesh } = await stage(3)
+  const Later = release(
+    class extends Ticket {
+      static override readonly indexes = {
+        open: index((s: State) => ({ key: s.at + 100, value: s.coins })),
+      } as never
+    },
+  )
+  // It has no replica, because three other hosts have one.
+  const { runtime } = await mesh.add('z', [Later])
+  const page = runtime.index('Ticket', 'open').page({ lt: 50, states: true })
+  expect((await mesh.await(page)).rows).toHaveLength(3)
+})
+
+test('during a deployment, each release reads the states in its own version', async () => {
+  class Second extends Actor {
+    static readonly version = 1
+    static migrate = ({ coins, ...rest }: State) => ({ ...rest, cents: 100 * coins })
+    override state = { isOpen: true, at: 0, cents: 0 }
+  }
+  class Reversible extends Second {
+    static downgrade = ({ cents, ...rest }: Second['state']) => ({ ...rest, coins: cents / 100 })
+  }
+  const { mesh, states } = await stage(1)
+  const deploy = async (type: ActorClass) => {
+    if (mesh.nodes.has('d' as never)) mesh.crash('d')
+    const { runtime } = await mesh.add('d', [release(type)])
+    expect(await mesh.await(runtime.queries.states(type, ['t0']))).toEqual([
+      { isOpen: true, at: 0, cents: 1000 },
+    ])
+  }
+  await deploy(Reversible)
+  expect(await mesh.await(states(Ticket, ['t0']))).toEqual([{ isOpen: true, at: 0, coins: 10 }])
+  await deploy(Second)
+  await expect(mesh.await(states(Ticket, ['t0']))).rejects.toThrow(/version 1.*static downgrade/)
+  expect(await mesh.await(states('Ticket', ['t0']))).toMatchObject([{ cents: 1000 }])
+})
+
+test('a state that cannot be migrated fails a read of its name, and is left out of a page', async () => {
+  const { mesh } = await stage(3, 'a')
+  const Second = release(
+    class extends Ticket {
+      static readonly version = 1
+      static migrate(state: State) {
+        if (state.at === 1) throw new Error('not this one')
+        return state
+      }
+    },
+  )
+  mesh.crash('a')
+  const { runtime } = await mesh.add('a', [Second])
+  await expect(mesh.await(runtime.queries.states(Second, ['t0', 't1']))).rejects.toThrow(/t1.*not this one/)
+  const { rows } = await mesh.await(runtime.index(Second, 'open').page({ states: true }))
+  expect(rows.map(({ name }) => name)).toEqual(['t0', 't2'])
+})
+
+test('right after a change at another host, a query takes one round trip, and its states one more', async () => {
+  const { mesh, ticket, moveTo, open } = await stage(2)
+  await moveTo('b', 't0')
+  await moveTo('c', 't1')
+  await mesh.clock.run(3000)
+  mesh.network.chaos = () => ({ heldMs: 20 })
+  const { clock } = mesh.node('a')
+  const tripsOf = async (states: boolean): Promise<number> => {
+    await ticket('t0').take()
+    await ticket('t1').take()
+    const since = clock.now()
+    await (states ? open.page({ states }) : open.page())
+    return Math.round((clock.now() - since) / 40)
+  }
+  const median = async (states: boolean) => {
+    const trips = []
+    for (let n = 0; n < 9; n++) trips.push(await mesh.await(tripsOf(states)))
+    return trips.sort()[4]
+  }
+  expect([await median(false), await median(true)]).toEqual([1, 2])
+})
+
+test('a state that cannot be downgraded fails a read of its name at once, and is left out of a page', async () => {
+  const Second = release(
+    class extends Ticket {
+      static readonly version = 1
+      static migrate(state: State) {
+        return state
+      }
+      static downgrade(state: State): State {
+        state.coins = 0
+        if (state.at === 1) throw new Error('not this one')
+        return state
+      }
+    },
+  )
+  const { mesh, open, states } = await stage(3)
+  const { runtime } = await mesh.add('d', [Second])
+  const names = ['t0', 't1', 't2']
+  await mesh.await(runtime.queries.states(Second, names))
+  await mesh.await(runtime.ref(Second, 't1').take())
+  await expect(mesh.await(states(Ticket, names))).rejects.toMatchObject({
+    code: 'ACTOR_UNAVAILABLE',
+    message: expect.stringMatching(/t1.*not this one.*with the newer class/),
+  })
+  expect((await mesh.await(open.page({ states: true }))).rows.map(({ name }) => name)).toEqual(['t0', 't2'])
+  expect(await mesh.await(runtime.queries.states(Second, ['t1']))).toMatchObject([{ coins: 11 }])
+})

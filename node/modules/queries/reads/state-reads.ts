@@ -1,0 +1,165 @@
+// Reads the states of many actors with one request to each of their owners, and starts none of them (ADR 0073).
+//
+// A call proves that its host is still the owner by a round of that host's replicas. Here the reader catches up with the registry
+// while the owners answer, which proves the same for all of them in the same round trip.
+//
+// - [states-are-fresh] A state counts only if its shard is still in that epoch after a catch-up that began during the read.
+
+import { decodeUser } from '../../../../checkpoint/records/codec.ts'
+import { reasonOf } from '../../../../checkpoint/store/errors.ts'
+import { type ActorKey, actorKey } from '../../../../mesh/ids.ts'
+import { ActorUnavailableError, TooLargeError } from '../../../api/errors.ts'
+import type { QueryOptions } from '../../../api/indexes.ts'
+import { checkNames } from '../../../api/option-names.ts'
+import { about } from '../../../kernel/call/call-errors.ts'
+import { type InternalOptions, ON_COST } from '../../../kernel/call/internal-options.ts'
+import type { TypeInfo } from '../../../kernel/type/type-info.ts'
+import { currentReading, type Reading } from '../../watches/reading.ts'
+import { ChangeFeed } from '../feed/change-feed.ts'
+import { checkKnown, checkReader, type Followed, isUsable, refuseInTransaction } from '../feed/changes.ts'
+import { type Content, decodeState, type Latest } from '../feed/feed-service.ts'
+import { ANSWER_MS, type QueryParts } from '../parts.ts'
+import { NAMES_PER_BATCH } from '../query-requests.ts'
+import { persist } from './attempts.ts'
+import { namesIn } from './index-ref.ts'
+
+/** Decoding and sending a state takes about this long, and each of its bytes that much more. */
+const COST_MS = { state: 0.02, byte: 0.00002 }
+
+export interface ReadState {
+  /** Undefined if the actor does not exist, or with `unfit`. */
+  readonly state: object | undefined
+  /** Why the state cannot be converted to the shape of its class, and what to do. */
+  readonly unfit: string | undefined
+  /** Names the actor's newest record. */
+  readonly record: string
+  /** Tells which transactions the state has (watches/recent-commits.ts). */
+  readonly committed?: number
+}
+
+/** With `cut`, the states are wanted as they were before the transactions from that stamp on. */
+type FollowedAtCut = Followed & { readonly cut?: number | undefined }
+
+/** `node.states` */
+export async function readStates(
+  parts: QueryParts,
+  followed: Followed,
+  names: Iterable<string>,
+  options: QueryOptions,
+): Promise<readonly (object | undefined)[]> {
+  const { type } = followed
+  checkNames(options, { timeoutMs: true, signal: true }, 'options')
+  refuseInTransaction()
+  const actors = namesIn(type, names).map((name) => actorKey(type, name))
+  const attempt = () => attemptStates(parts, followed, actors, options)
+  const reading = currentReading()
+  const found = await (reading
+    ? watchedStates(parts, reading, followed, actors)
+    : persist(parts, { title: `${type}.states`, options, attempt }))
+  return found.map(({ state, unfit }, n) => {
+    if (unfit === undefined) return state
+    throw unusable(actors[n]!, `cannot be converted: ${unfit}`)
+  })
+}
+
+/** In a live query, each state is an input (state-watch.ts). It stays the same during a run, so it needs no `record`. */
+export function watchedStates(
+  { makeRef, stateInput }: QueryParts,
+  reading: Reading,
+  { info, isUntyped }: Followed,
+  actors: readonly ActorKey[],
+): Promise<readonly ReadState[]> {
+  const read = async (actor: ActorKey): Promise<ReadState> => {
+    const { bytes } = await reading
+      .read(stateInput(actor, isUntyped ? undefined : info))
+      .catch((error: unknown) => Promise.reject(about(actor, error)))
+    const { state, unfit } = decodeUser(bytes, makeRef) as Partial<ReadState>
+    return { state, unfit, record: '' }
+  }
+  return Promise.all(actors.map(read))
+}
+
+/** Resolves with the states in the order of the actors, or with the reason for another attempt. */
+export async function attemptStates(
+  parts: QueryParts,
+  followed: FollowedAtCut,
+  actors: readonly ActorKey[],
+  { [ON_COST]: onCost }: InternalOptions,
+  /** This peer has caught up with the registry since the read began. */
+  isCaughtUp = false,
+): Promise<readonly ReadState[] | string> {
+  const { mesh } = parts
+  checkReader(parts, 'reading states')
+  const own = followed.isUntyped ? undefined : followed.info
+  const epochs = () => actors.map((actor) => mesh.registry?.shards.of(actor)?.epoch).join()
+  const before = epochs()
+  let found: ReadonlyMap<ActorKey, Latest>
+  try {
+    ;[found] = await Promise.all([fetch(parts, followed, actors), isCaughtUp || mesh.catchUp(ANSWER_MS)])
+    if (!isCaughtUp && epochs() !== before) return 'its actors are moving' // [states-are-fresh]
+    for (const [actor, latest] of found) {
+      const usable = latest[2]?.wasConverted || isUsable(parts, own, { actor, latest })
+      if (usable === true || (await usable) || latest[2]?.unfit !== undefined) continue
+      return `${actor} has no host that could convert its state`
+    }
+  } catch (error) {
+    if (error instanceof TooLargeError) throw error
+    return reasonOf(error)
+  }
+  if (followed.info === undefined) checkKnown(parts, followed.type)
+  let costMs = 0
+  const read = actors.map((actor): ReadState => {
+    const [incarnation, sequence, content, committed = 0] = found.get(actor)!
+    const unfit = own && content && whyUnfit(actor, content, own)
+    costMs += COST_MS.state + COST_MS.byte * (content?.state?.[0].length ?? 0)
+    const state = content && unfit === undefined ? decodeState(parts, actor, content).state : undefined
+    return { state, unfit, record: `${incarnation}.${sequence}`, committed }
+  })
+  onCost?.(costMs)
+  return read
+}
+
+async function fetch(
+  parts: QueryParts,
+  { type, info, isUntyped, cut }: FollowedAtCut,
+  actors: readonly ActorKey[],
+): Promise<ReadonlyMap<ActorKey, Latest>> {
+  const { maxBytes } = parts.limits
+  const feed = new ChangeFeed(parts, type, undefined)
+  const how = {
+    want: { kind: 'read', version: isUntyped ? undefined : info?.version, cut },
+    isBackground: false,
+  } as const
+  const found = new Map<ActorKey, Latest>()
+  let bytes = 0
+  const fetchSome = async (some: ActorKey[]): Promise<void> => {
+    for await (const portion of feed.latest([...some], how))
+      for (const latest of portion) {
+        found.set(some.shift()!, latest!)
+        bytes += latest![2]?.state?.[0].length ?? 0
+        if (bytes <= maxBytes && latest![2]?.state?.[0].length !== 0) continue
+        throw new TooLargeError(
+          `these states of ${type} have more than ${maxBytes} bytes together. Read fewer at a time`,
+        )
+      }
+  }
+  const left = [...new Set(actors)]
+  const fetching: Promise<void>[] = []
+  while (left.length > 0) fetching.push(fetchSome(left.splice(0, NAMES_PER_BATCH)))
+  await Promise.all(fetching)
+  return found
+}
+
+const unusable = (actor: ActorKey, why: string): Error =>
+  new ActorUnavailableError(`the state of ${actor} ${why}`, `its state ${why}`, 0, { executed: 'no' })
+
+/** Throws for a newer state that its host does not try to take back, because all others are like that, too. */
+function whyUnfit(actor: ActorKey, { version, unfit }: Content, own: TypeInfo): string | undefined {
+  if (version <= own.version) return unfit && `${unfit}. "mesh actors migrate ${own.name}" says what to do`
+  const advice = 'Read it at a peer with the newer class'
+  if (unfit !== undefined) return `${unfit}. ${advice}`
+  throw unusable(
+    actor,
+    `has version ${version}, but this peer's class has version ${own.version}. ${advice}. If that class has a static downgrade, its hosts can answer older peers, too`,
+  )
+}

@@ -1,0 +1,526 @@
+// Keeps some index replicas of one type current, from one change feed. New ones have an indexer of their own, so that the
+// others serve meanwhile. When it has caught up, the one that serves adopts them.
+//
+// The owner of an actor makes its rows, because its class fits the state. A replica runs its own function only if the owner has
+// another definition of the index, or none.
+
+import { reasonOf } from '../../../../checkpoint/store/errors.ts'
+import { SharedRun } from '../../../../checkpoint/store/shared-run.ts'
+import { type ActorKey, actorKey, nameOfActor } from '../../../../mesh/ids.ts'
+import { CursorExpiredError } from '../../../api/errors.ts'
+import { QUARANTINED } from '../../../kernel/execute/shapes.ts'
+import type { TypeInfo } from '../../../kernel/type/type-info.ts'
+import { Backoff, Signal, sleep, within } from '../../../ports/timing.ts'
+import { ChangeFeed } from '../feed/change-feed.ts'
+import type { Cursor } from '../feed/cursor.ts'
+import { type Content, decodeState, type Latest } from '../feed/feed-service.ts'
+import { ANSWER_MS, type QueryParts, RETRY_MS } from '../parts.ts'
+import type { Selection } from '../query-requests.ts'
+import { type KeptRows, NAMES_PER_BATCH, QUERY, type QueryRequest, type Wanted } from '../query-requests.ts'
+import { rowsOf } from '../rows/index-entries.ts'
+import { isLive, rankedHosts } from '../rows/index-hosts.ts'
+import type { IndexInfo } from '../rows/indexes.ts'
+import type { Arbiter } from '../unique/arbiter.ts'
+import { CommittedRows } from './committed-rows.ts'
+import {
+  type ActorUpdate,
+  actorsIn,
+  bytesIn,
+  FAILED,
+  failedIn,
+  type IndexTable,
+  UNKNOWN,
+  WRITE_BYTES,
+} from './index-table.ts'
+import type { RangeWaiters } from './range-waiters.ts'
+import type { Made } from './stored-entries.ts'
+import { type Verified, Verifier } from './verifier.ts'
+
+/** The least time between two passes that no query asks for, with and without watches. Longer batches cost less. */
+const WATCHED_PACE_MS = 50
+const PACE_MS = 500
+/** How often a cursor is written without rows. */
+const SAVE_MS = 10_000
+/** A replica with so few actors verifies them before it serves, for at most that long. So a small app never sees old rows. */
+const [FEW_ACTORS, FIRST_LOOK_MS] = [1000, 2000]
+/** Passes that a new indexer makes at most to get close to the end, where it holds up the one that adopts it. */
+const APPROACHES = 5
+/** The rows that a read at a cut may take back, in bytes. */
+const MOST_UNDONE_BYTES = 4 * 1024 * 1024
+/** Failures without progress for this long are no failover. */
+const STUCK_MS = 60_000
+
+export interface IndexReplica extends Verified {
+  readonly info: IndexInfo
+  readonly waiters: RangeWaiters
+  indexer?: Indexer
+  /** Made at the first claim. */
+  arbiter?: Arbiter
+  /** The log has been told of this many duplicates. */
+  reported?: number
+  /** The first actor whose rows cannot be made, with the reason. */
+  failure?: readonly [name: string, why: string] | undefined
+}
+
+export type Asked = Pick<QueryRequest, 'cut' | 'transaction'> & { readonly selection: Selection }
+
+/** `committed` tells which transactions the result has. Undefined if that is not known. */
+type Selected = Awaited<ReturnType<IndexTable['select']>> & { readonly committed: number | undefined }
+
+/** The rows that some actors had at a cut. Undefined if not all of those that differ are known [missing-image-shows]. */
+type RowsAt = (cut: number) => Promise<readonly ActorUpdate[] | undefined>
+
+export interface IndexerInit extends QueryParts {
+  readonly table: IndexTable
+  readonly type: TypeInfo
+  /** The indexer of the type that serves, if there is one. */
+  readonly serving: () => Indexer | undefined
+  /** A unique index has, or had, keys with several rows. */
+  readonly doubled: () => void
+  /** These replicas are wrong, and nothing writes to them any more. */
+  readonly rebuild: (replicas: readonly IndexReplica[], why: string) => void
+}
+
+export class Indexer {
+  isServing = false
+  /** It waits for the next change. */
+  isIdle = false
+  /** Why the last attempt has failed; empty if it has not. */
+  problem = ''
+  readonly #init: IndexerInit
+  readonly #feed: ChangeFeed
+  readonly #catchUps = new SharedRun(() => this.#inTurn(() => this.#pass()))
+  readonly #committed = new CommittedRows()
+  /** The reads at cuts that wait for a turn. They share it, because each waits for the owners. */
+  readonly #atCuts: ((rowsAt: RowsAt) => Promise<unknown>)[] = []
+  readonly #hurry: Signal
+  #replicas: readonly IndexReplica[] = []
+  readonly #verifier: Verifier
+  /** Undefined while there is nothing to verify. */
+  #verifying: Promise<void> | undefined
+  /** Why its last step has failed; empty if it has not. */
+  #unverified = ''
+  /** While rows are made again: the names that the feed has brought meanwhile. */
+  #overtaken: Set<string> | undefined
+  #turn: Promise<unknown> = Promise.resolve()
+  /** Those that run or wait. */
+  #turns = 0
+  #mustFlush = false
+  #savedAt: number
+  #stopped = false
+
+  /** The replicas have the same cursor. */
+  constructor(init: IndexerInit, replicas: readonly IndexReplica[]) {
+    this.#init = init
+    this.#savedAt = init.clock.now()
+    this.#feed = new ChangeFeed(init, init.type.name, replicas[0]!.stored.cursor)
+    this.#hurry = new Signal(init.clock)
+    this.#verifier = new Verifier({
+      ...init,
+      replicas: () => this.#replicas,
+      written: () => (this.#turns > 0 ? this.#turn : undefined),
+      remake: (names) => this.#remake(names),
+    })
+    this.#take(replicas)
+    if (this.#feed.cursor === undefined) this.#verifier.beginsEmpty()
+    void this.#run()
+  }
+
+  /** 1 if it only has to catch up. */
+  get progress(): number {
+    return this.#feed.hasAllStates ? 1 : Math.min(this.#feed.progress, 0.99)
+  }
+
+  get isStuck(): boolean {
+    return this.problem !== '' && this.#init.clock.now() - this.#savedAt > STUCK_MS
+  }
+
+  /** Whether rows are being compared with their states, and that waits for no peer. */
+  get isVerifying(): boolean {
+    return this.#verifying !== undefined && this.#unverified === ''
+  }
+
+  /** The owners of the type may have changed, or its migration may have ended. */
+  registryChanged(): void {
+    if (this.isServing) void this.#verify()
+  }
+
+  /** Resolves when the rows have every call that was answered before. Rejects if that cannot be known at present. */
+  async catchUp(): Promise<void> {
+    this.#mustFlush = true
+    await this.#catchUps.request()
+  }
+
+  /** With `cut`, without the transactions from that stamp on, if possible [busy-query-reads-cut]. */
+  async select(replica: IndexReplica, { selection, cut, transaction }: Asked): Promise<Selected> {
+    if (cut !== undefined) return this.#selectAt(replica, selection, cut)
+    const rows = this.#committed
+    if (rows.writing) await rows.writing // A watch is woken just before that ends.
+    const before = rows.writing ? undefined : rows.committed
+    const instead = transaction?.own.map(
+      ([name, entries]): ActorUpdate => [name, [{ maker: replica.info.definition, shape: 0, entries }]],
+    )
+    const selected = await this.#init.table.select(replica.stored, selection, instead)
+    return { ...selected, committed: rows.committed === before ? before : undefined }
+  }
+
+  /** In a turn, so that the table stays as it is while the owners say what its later transactions have found. */
+  #selectAt(replica: IndexReplica, selection: Selection, cut: number): Promise<Selected> {
+    const { promise, resolve, reject } = Promise.withResolvers<Selected>()
+    const select = async (rowsAt: RowsAt): Promise<Selected> => {
+      const at = this.#replicas.indexOf(replica)
+      const updates = at < 0 ? undefined : await rowsAt(cut)
+      const instead = updates?.map(([name, made]): ActorUpdate => [name, made && [made[at]!]])
+      const selected = await this.#init.table.select(replica.stored, selection, instead)
+      return { ...selected, committed: updates && cut - 1 }
+    }
+    if (this.#atCuts.push((rowsAt) => select(rowsAt).then(resolve, reject)) > 1) return promise
+    const all = (rowsAt: RowsAt) => Promise.all(this.#atCuts.splice(0).map((each) => each(rowsAt)))
+    const known = new Map<number, ReturnType<RowsAt>>()
+    const shared: RowsAt = (each) => known.get(each) ?? known.set(each, this.#rowsAt(each)).get(each)!
+    this.#inTurn(() => all(shared)).catch((error: unknown) => all(() => Promise.reject(error)))
+    return promise
+  }
+
+  async #rowsAt(cut: number): ReturnType<RowsAt> {
+    const [replicas, actors] = [this.#replicas, this.#committed.after(cut)]
+    if (actors === undefined) return undefined
+    const how = { want: { ...this.#wanted, cut }, isBackground: false }
+    const updates: ActorUpdate[] = []
+    for (let bytes = 0; updates.length < actors.length; ) {
+      const some = actors.slice(updates.length, updates.length + NAMES_PER_BATCH)
+      for await (const found of this.#feed.latest([...some], how)) {
+        const items = found.map((latest) => ({ actor: some.shift()!, latest: latest! }))
+        if (items.some(({ latest: [, , , committed = 0] }) => committed >= cut)) return undefined
+        while (items.length > 0) {
+          const made = await this.#updatesOf(replicas, items, false)
+          items.splice(0, made.length)
+          updates.push(...made)
+          bytes += made.reduce((sum, update) => sum + bytesIn(update), 0)
+          if (bytes > MOST_UNDONE_BYTES) return undefined
+        }
+      }
+    }
+    return updates
+  }
+
+  /** The first watch has come. */
+  hurry(): void {
+    this.#hurry.raise()
+  }
+
+  /** Resolves when it writes no more. */
+  stop(): Promise<unknown> {
+    this.#stopped = true
+    this.isServing = false
+    this.#wakeAll()
+    this.hurry()
+    return this.#turn
+  }
+
+  async #run(): Promise<void> {
+    for (const replica of this.#replicas)
+      if (failedIn(replica.stored) > 0) await this.#retry(() => this.#findFailure(replica))
+    for (let n = 0, left = Number.POSITIVE_INFINITY; n < APPROACHES && left > NAMES_PER_BATCH; n++)
+      left = (await this.#retry(() => this.#catchUps.request())) ?? 0
+    this.#verifier.filled()
+    if (!this.#stopped && actorsIn(this.#replicas[0]!.stored) <= FEW_ACTORS)
+      await within(this.#init.clock, this.#firstLook(), FIRST_LOOK_MS, undefined)
+    await this.#retry(() => this.#serve())
+    while (!this.#stopped) {
+      void this.#verify()
+      const isWatched = this.#replicas.some(({ waiters }) => !waiters.isEmpty)
+      await this.#hurry.wait(isWatched ? WATCHED_PACE_MS : PACE_MS)
+      this.isIdle = true
+      if (!this.#stopped) await this.#feed.changed()
+      this.isIdle = false
+      await this.#retry(() => this.#catchUps.request())
+    }
+  }
+
+  /** If this peer's migration is about to end, that comes first. */
+  async #firstLook(): Promise<void> {
+    const { requests } = this.#init
+    while (!this.#stopped && !this.isServing && this.#verifier.awaitsMigration)
+      await requests.changed.wait(FIRST_LOOK_MS)
+    await this.#verify()
+  }
+
+  async #serve(): Promise<void> {
+    const serving = this.#init.serving() ?? this
+    const { stamps } = this.#init.mesh
+    if (serving === this) {
+      this.#committed.forgetUpTo(stamps.read())
+      this.isServing = true
+    } else
+      await serving.#inTurn(async () => {
+        // After a later pass than any of the other's, these rows are right for its cursor, too.
+        await this.#inTurn(() => this.#pass())
+        if (serving.#stopped) throw new Error('is building its other indexes anew')
+        serving.#committed.forgetUpTo(stamps.read())
+        serving.#take(this.#replicas)
+        void this.stop()
+        serving.registryChanged()
+      })
+  }
+
+  /** Resolves when there is nothing more to verify. */
+  #verify(): Promise<void> | undefined {
+    if (this.#verifying === undefined && !this.#stopped && this.#verifier.next() !== undefined)
+      this.#verifying = this.#verifyAll()
+    return this.#verifying
+  }
+
+  async #verifyAll(): Promise<void> {
+    const pause = new Backoff(...RETRY_MS)
+    for (let step = this.#verifier.next(); step && !this.#stopped; step = this.#verifier.next()) {
+      this.#unverified = await step().then(() => '', reasonOf)
+      if (this.#unverified === '') pause.reset()
+      else await sleep(this.#init.clock, pause.next())
+    }
+    this.#verifying = undefined
+  }
+
+  #take(replicas: readonly IndexReplica[]): void {
+    for (const replica of replicas) replica.indexer = this
+    this.#replicas = [...this.#replicas, ...replicas]
+  }
+
+  #giveUp(wrong: readonly IndexReplica[], why: string): void {
+    if (wrong.length === 0 || this.#stopped) return
+    if (wrong.length === this.#replicas.length) void this.stop()
+    this.#replicas = this.#replicas.filter((replica) => !wrong.includes(replica))
+    this.#init.rebuild(wrong, why)
+  }
+
+  /** Undefined if the indexer was stopped first. */
+  async #retry<Result>(work: () => Promise<Result>): Promise<Result | undefined> {
+    for (const pause = new Backoff(...RETRY_MS); !this.#stopped; await sleep(this.#init.clock, pause.next()))
+      try {
+        const result = await work()
+        this.problem = ''
+        return result
+      } catch (error) {
+        // Watches learn of a lasting failure, and go to another replica.
+        if (this.problem !== '') this.#wakeAll()
+        this.problem = reasonOf(error)
+      }
+    return undefined
+  }
+
+  #wakeAll(): void {
+    for (const { waiters } of this.#replicas) waiters.wakeAll()
+  }
+
+  /** An older state must not overtake a newer one on its way into the table. */
+  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+    const done = this.#turn.then(() => {
+      this.#check()
+      return work()
+    })
+    const end = () => this.#turns--
+    this.#turns++
+    this.#turn = done.then(end, end)
+    return done
+  }
+
+  #check(): void {
+    if (this.#stopped) throw new Error('does not keep that index any more')
+  }
+
+  get #wanted(): Wanted & { readonly kind: 'rows' } {
+    const indexes = this.#replicas.map(({ info }) => [info.name, info.definition] as const)
+    return { kind: 'rows', version: this.#init.type.version, indexes }
+  }
+
+  /** Resolves with the number of changes. */
+  async #pass(): Promise<number> {
+    const { mesh, clock } = this.#init
+    const [flush, isFilling] = [this.#mustFlush, !this.#feed.hasAllStates]
+    let changes = 0
+    this.#mustFlush = false
+    try {
+      for await (const { items, cursor } of this.#feed.pass({ want: this.#wanted, flush })) {
+        if (isFilling) await mesh.background.spend('backfill', items.length)
+        await this.#committed.write(items, clock.now(), async () => {
+          let done = 0
+          do {
+            const updates = await this.#updatesOf(this.#replicas, items.slice(done), !isFilling)
+            done += updates.length
+            await this.#apply(updates, done === items.length ? cursor : undefined)
+          } while (done < items.length)
+        })
+        changes += items.length
+      }
+    } catch (error) {
+      this.#mustFlush ||= flush // The query that has asked for it may be waiting for the next pass.
+      if (error instanceof CursorExpiredError)
+        this.#giveUp(this.#replicas, 'it may have missed deletions, or have records that were lost')
+      throw error
+    }
+    if (isFilling || clock.now() - this.#savedAt >= SAVE_MS) await this.#apply([])
+    return changes
+  }
+
+  /** For the first items, because small states can have large rows [write-has-few-bytes]. `areChanges`: since their last rows. */
+  async #updatesOf(
+    replicas: readonly IndexReplica[],
+    items: readonly { actor: ActorKey; latest: Latest }[],
+    areChanges: boolean,
+  ): Promise<readonly ActorUpdate[]> {
+    const updates: (readonly [string, Made[] | undefined, ActorUpdate[2]])[] = []
+    for (let bytes = 0; updates.length < items.length && bytes < WRITE_BYTES; ) {
+      const { actor, latest } = items[updates.length]!
+      const [, , content, , held] = latest
+      updates.push([
+        nameOfActor(actor),
+        content && (await this.#madeOf(replicas, actor, content, areChanges)),
+        held,
+      ])
+      bytes += bytesIn(updates.at(-1)!)
+    }
+    for (const [i, replica] of replicas.entries()) {
+      const failed = updates.filter(([, made]) => made?.[i]?.maker === FAILED)
+      const { kept, firstLeft } = await this.#keptElsewhere(
+        replica,
+        failed.map(([name]) => name),
+      )
+      for (const [name, made] of failed) {
+        const [keptBy, entries] = kept.get(name) ?? []
+        if (entries) made![i] = { ...made![i]!, entries, keptBy }
+      }
+      if (firstLeft !== undefined) updates.length = updates.findIndex(([name]) => name === firstLeft)
+    }
+    return updates
+  }
+
+  async #madeOf(
+    replicas: readonly IndexReplica[],
+    actor: ActorKey,
+    content: Content,
+    isChange: boolean,
+  ): Promise<Made[]> {
+    const { shapes, type } = this.#init
+    const { shape = 0, unfit, state } = content
+    const why =
+      unfit ?? (state?.[0].length === 0 ? 'its state is too large to be sent to another host' : undefined)
+    const stored = state && !why ? decodeState(this.#init, actor, content) : undefined
+    const own = stored && (await shapes.canUse(type, actor, stored)) ? stored.state : undefined
+    // Unlike a function that throws, such a state may have keys [unknown-key-may-be-any].
+    const unread = { maker: FAILED, keptBy: UNKNOWN, isAhead: isChange && !content.isSkipped }
+    return replicas.map(({ info }, n) => {
+      const given = content.rows?.[n]
+      const rows = own && given?.[0] !== info.definition ? rowsOf(shapes, info, actor, own) : given
+      if (!rows)
+        return {
+          ...(why ? unread : { maker: UNKNOWN }),
+          shape,
+          why: why ?? 'no host with this index has converted its state yet',
+        }
+      const [maker, entries] = rows
+      if (entries === QUARANTINED) return { ...unread, shape, why: entries }
+      return typeof entries === 'string' ? { maker: FAILED, shape, why: entries } : { maker, shape, entries }
+    })
+  }
+
+  /**
+   * [unfit-keeps-rows]. A replica that is new has never seen the rows of such an actor, but another one may have.
+   * `firstLeft`: the name from which an answer has had no room. That is never the first.
+   */
+  async #keptElsewhere(
+    { info, stored }: IndexReplica,
+    failed: readonly string[],
+  ): Promise<{ readonly kept: ReadonlyMap<string, KeptRows>; readonly firstLeft?: string | undefined }> {
+    const { table, mesh, requests, type } = this.#init
+    const found = new Map<string, KeptRows>()
+    const names = await table.withoutEntries(stored, failed)
+    if (names.length === 0) return { kept: found }
+    const others = rankedHosts(mesh.registry!, type.name, info.name).filter(
+      (host) => host.peer !== mesh.self && isLive(mesh.registry!, host),
+    )
+    const asked = { type: type.name, index: info.name, kept: names }
+    const answers = await Promise.all(
+      others.map(({ boot }) => requests.ask(boot, QUERY, asked, ANSWER_MS).catch(() => undefined)),
+    )
+    for (const answer of answers)
+      for (const [n, rows] of answer?.kept?.entries() ?? []) if (rows) found.set(names[n]!, rows)
+    const answered = Math.min(...answers.map((answer) => answer?.kept?.length || names.length))
+    return { kept: found, firstLeft: names[answered] }
+  }
+
+  /** `cursor`: that after all of them. Until then the present one is stored, so a crash brings them again [rows-with-cursor]. */
+  async #apply(updates: readonly ActorUpdate[], cursor?: Cursor, isByCode = false): Promise<void> {
+    let done = 0
+    do done += await this.#applyFirst(updates.slice(done), cursor, isByCode)
+    while (done < updates.length)
+  }
+
+  /** Resolves with the number of those that it has written. */
+  async #applyFirst(
+    all: readonly ActorUpdate[],
+    last: Cursor | undefined,
+    isByCode: boolean,
+  ): Promise<number> {
+    const { table, clock, logger } = this.#init
+    const stored = this.#replicas.map((replica) => replica.stored)
+    const failed = stored.map(failedIn)
+    this.#check()
+    const cursorAfter = (taken: number): Cursor => (taken === all.length && last) || this.#feed.cursor!
+    const { taken, applied } = await table.apply(stored, all, cursorAfter, isByCode)
+    const updates = all.slice(0, taken)
+    for (const [name] of updates) this.#overtaken?.add(name)
+    this.#savedAt = clock.now()
+    if (this.#replicas.some((each) => each.stored.doubled || each.reported)) this.#init.doubled()
+    for (const [i, { waiters, info }] of this.#replicas.entries()) {
+      waiters.changed(applied[i]!)
+      if (updates.some(([, made]) => made?.[i]?.maker === UNKNOWN)) waiters.wakeAll()
+      const [name, made] = updates.find(([, made]) => made?.[i]?.maker === FAILED) ?? []
+      if (failed[i] === 0 && made !== undefined)
+        logger.warn(
+          {},
+          `${info.title} keeps the last rows of ${JSON.stringify(name)} until that actor or its class changes: ${made[i]!.why}`,
+        )
+    }
+    for (const replica of this.#replicas)
+      if (replica.failure || failedIn(replica.stored) > 0) await this.#findFailure(replica)
+    return taken
+  }
+
+  async #findFailure(replica: IndexReplica): Promise<void> {
+    replica.failure = (await this.#init.table.stuck(replica.stored, '', 1))[0]
+  }
+
+  /**
+   * Makes the rows of these actors again. Queries do not wait for that, so the feed may bring a newer state meanwhile. If rows
+   * differ, it is asked for all changes so far: what differs without one is due to the code.
+   */
+  async #remake(names: readonly string[]): Promise<void> {
+    const { table, type } = this.#init
+    const [replicas, want, overtaken] = [this.#replicas, this.#wanted, new Set<string>()]
+    const actors = names.map((name) => actorKey(type.name, name))
+    const stored = replicas.map((replica) => replica.stored)
+    const replace = async (updates: readonly ActorUpdate[]): Promise<void> => {
+      await this.#pass()
+      if (replicas !== this.#replicas) throw new Error('has got another index meanwhile')
+      await this.#apply(
+        updates.filter(([name]) => !overtaken.has(name)),
+        undefined,
+        true,
+      )
+    }
+    let read = 0
+    this.#overtaken = overtaken
+    try {
+      for await (const found of this.#feed.latest(actors, { want, isBackground: this.isServing })) {
+        const items = found.map((latest) => ({ actor: actors[read++]!, latest: latest! }))
+        while (items.length > 0) {
+          const updates = await this.#updatesOf(replicas, items, false)
+          items.splice(0, updates.length)
+          if (await table.differs(stored, updates)) await this.#inTurn(() => replace(updates))
+        }
+      }
+    } finally {
+      this.#overtaken = undefined
+    }
+  }
+}

@@ -1,0 +1,130 @@
+// Keeps the ranges of a sorted table that were read last, as a database keeps the pages of its indexes.
+//
+// RocksDB reads a range in three trips to its threads, which cost more than all the rest of a query. But most queries ask for the
+// same first pages again and again. So a range stays in memory until a write touches it.
+//
+// - [cached-range-is-current] A range is dropped when a write to it begins, and is not kept if one was under way during its read.
+
+import {
+  type Change,
+  placeOf,
+  type Row,
+  type SortedTable,
+} from '../../../../checkpoint/store/sorted-table.ts'
+import { Lru } from '../../../kernel/storage/read/lru.ts'
+
+/** What the objects around a row's bytes take. */
+const ROW_OVERHEAD = 250
+/** No range takes more than this share of the cache. */
+const LARGEST_SHARE = 1 / 16
+
+/** All rows with `from` ≤ key < `to`, ascending. */
+interface Span {
+  readonly from: string
+  readonly to: string
+  readonly rows: readonly Row[]
+  readonly bytes: number
+}
+
+export class RangeCache implements SortedTable {
+  readonly #table: SortedTable
+  readonly #maxBytes: number
+  /** Ascending, and without overlaps. */
+  #spans: Span[] = []
+  /** Their `from`. */
+  #starts: string[] = []
+  #lru = new Lru<Span>()
+  readonly #writing = new Set<readonly Change[]>()
+  /** For each running read: the writes that have been under way since it began. */
+  readonly #reading = new Set<(readonly Change[])[]>()
+
+  constructor(table: SortedTable, maxBytes: number) {
+    this.#table = table
+    this.#maxBytes = maxBytes
+  }
+
+  async range(from: string, to: string, limit: number, reverse = false): Promise<readonly Row[]> {
+    const cached = this.#cached(from, to, limit, reverse)
+    if (cached !== undefined) return cached
+    const writes = [...this.#writing]
+    this.#reading.add(writes)
+    let rows: readonly Row[]
+    try {
+      rows = await this.#table.range(from, to, limit, reverse)
+    } finally {
+      // Nothing is awaited from here on, because a write would find neither the read nor its range.
+      if (!this.#reading.delete(writes)) writes.push([[from]]) // The table was cleared meanwhile.
+    }
+    const last = rows.length === limit ? rows.at(-1)?.[0] : undefined
+    const read = last === undefined ? { from, to } : reverse ? { from: last, to } : { from, to: `${last}\0` }
+    const isStale = writes.some((changes) => changes.some(([key]) => from <= key && key < to)) // [cached-range-is-current]
+    if (!isStale && limit > 0 && from < to) this.#add(read.from, read.to, reverse ? rows.toReversed() : rows)
+    return rows
+  }
+
+  async write(changes: readonly Change[]): Promise<void> {
+    for (const [key] of this.#spans.length > 0 ? changes : []) {
+      const at = placeOf(this.#starts, `${key}\0`) - 1
+      if (at >= 0 && key < this.#spans[at]!.to) this.#remove(at) // [cached-range-is-current]
+    }
+    for (const writes of this.#reading) writes.push(changes)
+    this.#writing.add(changes)
+    await this.#table.write(changes).finally(() => this.#writing.delete(changes))
+  }
+
+  get(keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]> {
+    return this.#table.get(keys)
+  }
+  count(from: string, to: string, enough?: number): Promise<number> {
+    return this.#table.count(from, to, enough)
+  }
+  purge(): Promise<void> {
+    return this.#table.purge()
+  }
+  clear(): Promise<void> {
+    this.#forget()
+    return this.#table.clear().finally(() => this.#forget())
+  }
+  close(): Promise<void> {
+    this.#forget()
+    return this.#table.close()
+  }
+
+  /** Undefined unless one span has the rows from where the read begins, up to its limit or its other end. */
+  #cached(from: string, to: string, limit: number, reverse: boolean): readonly Row[] | undefined {
+    const span = this.#spans[placeOf(this.#starts, reverse ? to : `${from}\0`) - 1]
+    if (span === undefined || (reverse ? span.to < to : span.to <= from)) return undefined
+    const rows = span.rows.filter(([key]) => from <= key && key < to)
+    if (rows.length < limit && (from < span.from || span.to < to)) return undefined
+    this.#lru.use(span, span.bytes, 0)
+    return (reverse ? rows.reverse() : rows).slice(0, limit)
+  }
+
+  #add(from: string, to: string, rows: readonly Row[]): void {
+    const texts = from.length + to.length + ROW_OVERHEAD
+    const bytes = rows.reduce(
+      (sum, [key, value]) => sum + 2 * key.length + value.length + ROW_OVERHEAD,
+      texts,
+    )
+    if (bytes > this.#maxBytes * LARGEST_SHARE) return
+    let at = placeOf(this.#starts, to)
+    while (at > 0 && this.#spans[at - 1]!.to > from) this.#remove(--at)
+    const span = { from, to, rows, bytes }
+    this.#spans.splice(at, 0, span)
+    this.#starts.splice(at, 0, from)
+    this.#lru.use(span, bytes, 0)
+    while (this.#lru.weight > this.#maxBytes) this.#remove(placeOf(this.#starts, this.#lru.oldest!.item.from))
+  }
+
+  #remove(at: number): void {
+    this.#lru.delete(this.#spans.splice(at, 1)[0]!)
+    this.#starts.splice(at, 1)
+  }
+
+  #forget(): void {
+    this.#spans = []
+    this.#starts = []
+    this.#lru = new Lru()
+    this.#reading.clear()
+  }
+}

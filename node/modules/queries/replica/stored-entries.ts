@@ -1,0 +1,82 @@
+// The entries of one actor in the table of an index (index-table.ts).
+//
+// A note with a row for each word has megabytes of entries. As one value, they would come with every read that only wants to
+// know who has made them, and nobody could tell their size without loading them.
+//
+// - [entries-in-pieces] The *header* of an actor has the size of its entries, and their first piece. For most actors, that is
+//   all. So a limit on the values that one read takes from the table is also a limit in bytes.
+
+import { decode, encode } from '../../../../checkpoint/records/codec.ts'
+import type { Change, SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
+
+const PIECE_BYTES = 8 * 1024
+
+/** `entries`: an encoded list of keys with their values. Left out if the old ones stay [unfit-keeps-rows]. */
+export interface Made {
+  readonly maker: string
+  /** A hash of the state's version and fields. */
+  readonly shape: number
+  readonly entries?: Uint8Array | undefined
+  /** Why the actor has failed, or is unknown. */
+  readonly why?: string | undefined
+  /** For an actor that has failed: the definition that has made its kept entries, or `UNKNOWN` if they may not be those of its state. */
+  readonly keptBy?: string | undefined
+  /** Never stored: the state is unfit, and has changed since the old entries were made. */
+  readonly isAhead?: boolean
+}
+
+/** Its `entries` are only the first piece of so many `bytes`. */
+export interface Header extends Made {
+  readonly bytes: number
+}
+
+type Line = readonly [
+  maker: string,
+  shape: number,
+  first: Uint8Array | undefined,
+  why: string | undefined,
+  bytes: number,
+  keptBy: string | undefined,
+]
+
+export const headerKey = (n: number, name: string): string => `${n} a${name}`
+
+export function headerOf(value: Uint8Array): Header {
+  const [maker, shape, entries, why, bytes, keptBy] = decode(value) as Line
+  return { maker, shape, entries, why, bytes, keptBy }
+}
+
+export const hasPieces = (header: Header | undefined): header is Header => (header?.bytes ?? 0) > PIECE_BYTES
+
+/** Those after the first. */
+function pieceKeys(n: number, name: string, bytes = 0): readonly string[] {
+  const keys: string[] = []
+  for (let at = 1; at * PIECE_BYTES < bytes; at++) keys.push(`${n} e${name} ${at}`)
+  return keys
+}
+
+/** Reads the header again together with the pieces, because a write may have come between. */
+export async function readWhole(
+  table: SortedTable,
+  n: number,
+  name: string,
+  { bytes }: Header,
+): Promise<Made | undefined> {
+  const [value, ...pieces] = await table.get([headerKey(n, name), ...pieceKeys(n, name, bytes)])
+  const header = value && headerOf(value)
+  if (!hasPieces(header)) return header
+  if (header.bytes !== bytes) return readWhole(table, n, name, header)
+  return { ...header, entries: Buffer.concat([header.entries!, ...pieces.map((piece) => piece!)]) }
+}
+
+/** What replaces the entries of an actor. */
+export function changesFor(n: number, name: string, before?: Made, after?: Made): readonly Change[] {
+  const bytes = after?.entries?.length ?? 0
+  const piece = (at: number) => after?.entries?.subarray(at * PIECE_BYTES, (at + 1) * PIECE_BYTES)
+  const line: Line | undefined = after && [after.maker, after.shape, piece(0), after.why, bytes, after.keptBy]
+  const pieces = pieceKeys(n, name, Math.max(bytes, before?.entries?.length ?? 0)).map((key, at): Change => {
+    const value = piece(at + 1)
+    return value?.length ? [key, value] : [key]
+  })
+  return [line ? [headerKey(n, name), encode(line)] : [headerKey(n, name)], ...pieces]
+}

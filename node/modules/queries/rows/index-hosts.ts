@@ -1,0 +1,65 @@
+// Which hosts have a replica of an index. Every peer derives that from the registry, so nothing has to be agreed or stored.
+
+import { type Able, capabilityAt } from '../../../../mesh/capabilities.ts'
+import type { PeerId } from '../../../../mesh/ids.ts'
+import { hash53 } from '../../../../mesh/placement/hash.ts'
+import type { PeerEntry, RegistryState } from '../../../../mesh/registry/types.ts'
+import { isUniqueDefinition, rankOf } from './indexes.ts'
+
+const REPLICAS = 3
+
+/** Undefined if the peer's class lacks the index. */
+export function definitionAt(peer: Able, type: string, index: string): string | undefined {
+  const { indexes = {} } = capabilityAt(peer, type) ?? {}
+  return Object.hasOwn(indexes, index) ? indexes[index] : undefined
+}
+
+/** Above 0 if `one` has a later definition of a unique index than `other`, and no earlier one. */
+export function compareUnique(one: Able, other: Able, type: string): number {
+  const signs = Object.entries(capabilityAt(one, type)?.indexes ?? {}).map(([index, own]) => {
+    const its = definitionAt(other, type, index) ?? own
+    return [own, its].some(isUniqueDefinition) ? Math.sign(rankOf(own) - rankOf(its)) : 0
+  })
+  return Number(signs.includes(1)) - Number(signs.includes(-1))
+}
+
+export const isLive = ({ boots }: RegistryState, { boot }: PeerEntry): boolean =>
+  boots.get(boot)?.status === 'live'
+
+/** The hosts that could have the index, in any definition. Their order is the same for all indexes of a type. */
+export function rankedHosts({ peers }: RegistryState, type: string, index: string): readonly PeerEntry[] {
+  const placeOf = ({ peer }: PeerEntry): number => hash53(`${type} ${peer}`)
+  return [...peers.values()]
+    .filter((peer) => peer.canHost)
+    .filter((peer) => definitionAt(peer, type, index) !== undefined)
+    .sort((a, b) => placeOf(a) - placeOf(b))
+}
+
+/** The live hosts to ask, in that order. During a deployment, an asker prefers its own definition, and then the peer `near`. */
+export function replicasFor(
+  registry: RegistryState,
+  type: string,
+  index: string,
+  definition: string | undefined,
+  near?: PeerId,
+): readonly PeerEntry[] {
+  const distance = (host: PeerEntry): number =>
+    2 * Number(definitionAt(host, type, index) !== definition) + Number(host.peer !== near)
+  return rankedHosts(registry, type, index)
+    .filter((host) => isLive(registry, host))
+    .sort((a, b) => distance(a) - distance(b))
+}
+
+/** Those that should have it. While only one of them is away, as in a deployment, no other begins to build it. */
+export function chosenHosts(
+  registry: RegistryState,
+  type: string,
+  { name, definition }: { readonly name: string; readonly definition: string },
+): readonly PeerEntry[] {
+  const alike = rankedHosts(registry, type, name).filter(
+    (peer) => definitionAt(peer, type, name) === definition,
+  )
+  return alike
+    .filter((peer) => isLive(registry, peer))
+    .filter((peer, n) => n < REPLICAS - 1 || alike.indexOf(peer) < REPLICAS)
+}

@@ -1,0 +1,69 @@
+// An awake actor with many entries in an index keeps them, together with the places of its state that the function has read.
+// An article with 1,000 fans then counts a view without running that function. And when it gets a fan, the function runs
+// once: the rows that the replicas ask for are those that the check of the change has made.
+//
+// - [kept-entries-fit-state] They count only for the revision of the state for which they were made. Any change that was not
+//   checked here, such as an import or a transaction, leads to another revision, and so ends them.
+// - [kept-entries-are-weighed] They count in the weight of their actor. Those that dwarf its state are not kept.
+
+import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
+import type { Patch } from '../../../../checkpoint/records/patches.ts'
+import { Footprint, overlap } from '../../../kernel/draft/footprint.ts'
+import type { IndexInfo } from './indexes.ts'
+
+/** Fewer are made again in less time than a call takes. */
+export const MANY_ENTRIES = 32
+/** Kept entries have at most so many bytes, plus a multiple of their state's. */
+const [SPARE_BYTES, TIMES_STATE] = [128 * 1024, 4]
+
+export type KeptEntries = Map<IndexInfo, { readonly encoded: Uint8Array; readonly reads: Footprint }>
+
+interface ForRevision {
+  readonly log: ActorLog
+  readonly revision: number
+  readonly entries: KeptEntries
+}
+
+const ofLogs = new WeakMap<object, ForRevision>()
+/** By the patches of a change that has passed its check, and may never be recorded. */
+const ofChanges = new WeakMap<Uint8Array, ForRevision>()
+
+/** [kept-entries-fit-state] */
+function presentOf(log: object): KeptEntries | undefined {
+  const kept = ofLogs.get(log)
+  return kept && kept.revision === kept.log.revision ? kept.entries : undefined
+}
+
+/** The encoded entries of a state, if that is a log which keeps them. */
+export const keptEntriesOf = (stored: object, index: IndexInfo): Uint8Array | undefined =>
+  presentOf(stored)?.get(index)?.encoded
+
+function keptBytesOf(log: ActorLog): number {
+  const kept = ofLogs.get(log)?.entries.values()
+  return kept?.reduce((sum, { encoded }) => sum + encoded.length, 0) ?? 0
+}
+
+/** Those that the patch is going to leave as they are. */
+export function sparedBy(log: ActorLog, patch: Patch | undefined): KeptEntries {
+  const present = presentOf(log)
+  if (present === undefined) return new Map()
+  const changed = new Footprint()
+  if (patch !== undefined) changed.addPatch(log.state, patch)
+  return new Map([...present].filter(([, { reads }]) => !overlap(reads.root, changed.root)))
+}
+
+/** These are the entries after the patches, if the log gets those next. */
+export function expectEntries(log: ActorLog, patches: Uint8Array, entries: KeptEntries): void {
+  const most = SPARE_BYTES + TIMES_STATE * (log.bytes + patches.length)
+  for (const [index, { encoded }] of entries) if (encoded.length > most) entries.delete(index)
+  if (entries.size > 0) ofChanges.set(patches, { log, revision: log.revision + 1, entries })
+}
+
+/** The log has just got these patches. */
+export function keepEntries(log: ActorLog, patches: Uint8Array): void {
+  const expected = ofChanges.get(patches)
+  const bytesBefore = keptBytesOf(log)
+  if (expected?.log === log) ofLogs.set(log, expected)
+  else ofLogs.delete(log)
+  log.cachedBytes += keptBytesOf(log) - bytesBefore // [kept-entries-are-weighed]
+}

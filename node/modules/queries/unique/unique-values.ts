@@ -1,0 +1,262 @@
+// Lets one actor at most take a unique key (ADR 0062). A look at the index is not enough, because a row appears only after
+// its change is committed, and two actors could both find none. So an owner first notes an *intent* in its memory, and then
+// asks a replica of the index who has a row or an intent with that key (arbiter.ts).
+//
+// The users "ada" and "bob" take the same address at the same time. Both methods have returned, and nothing is recorded yet:
+//
+//     Ada's owner                                        Bob's owner
+//     notes her intent, and asks                         notes his intent, and asks
+//     hears of Bob, a higher name: keeps her intent      hears of Ada, a lower name: withdraws his intent
+//     asks again, hears of nobody: `claim` resolves      asks again, hears of Ada, and waits
+//     her record is acknowledged, so her intent ends
+//                                                        asks again, hears of her row: TakenError, and his change is dropped
+//
+// Each notes before it asks, so at least one of them sees the other. Had Ada's host died before it wrote her record, her intent
+// would have gone with it. After the recovery Bob's owner would hear of nobody, note his intent again, ask once more, and get
+// the address. Only states hold keys, so a crash leaves no reservation to clean up.
+//
+// - [intent-outlasts-write] An intent stays until its record is acknowledged, or its log has failed. A boot that is over
+//   answers nothing, so rivals wait until its journals are sealed.
+// - [lowest-name-goes-first] An actor that sees the intent of a lower name withdraws all of its own, until that one is gone.
+//   Only a row makes a change fail, so a rival that gives up takes nothing from the others.
+
+import { LARGE_PAYLOAD_BYTES } from '../../../../checkpoint/records/call-table.ts'
+import { reasonOf } from '../../../../checkpoint/store/errors.ts'
+import type { Able } from '../../../../mesh/capabilities.ts'
+import { type ActorKey, nameOfActor, typeOfActor } from '../../../../mesh/ids.ts'
+import type { Ballot } from '../../../../mesh/log-types.ts'
+import { compareBallots } from '../../../../mesh/logs/ballot.ts'
+import { liveHostsOf } from '../../../../mesh/registry/migrations.ts'
+import { IndexNotReadyError, MeshUnavailableError, OverloadedError, TakenError } from '../../../api/errors.ts'
+import type { Claimant, EndClaim } from '../../../kernel/activation/guards.ts'
+import { Backoff, sleep, within } from '../../../ports/timing.ts'
+import { BUILDING_MS, QUERY_MS, type QueryParts, RETRY_MS } from '../parts.ts'
+import {
+  CLAIM,
+  INTENTS,
+  type Intents,
+  type IntentsRequest,
+  MOST_ROWS,
+  type Ruling,
+} from '../query-requests.ts'
+import { compareUnique, replicasFor } from '../rows/index-hosts.ts'
+import { placementOf } from './arbiter.ts'
+import type { AddedKeys } from './index-guard.ts'
+
+/** How soon a claim that waits for an answer notices that nobody wants it any more. */
+const LOOK_MS = 250
+
+interface Intent {
+  readonly name: string
+}
+
+interface Obstacle {
+  readonly kind: 'lower rival' | 'higher rival' | 'not ready' | 'outage'
+  readonly why: string
+}
+
+/** By the index's name and not its definition, so that two releases see each other's intents. */
+interface Claims {
+  readonly intents: Map<string, Set<Intent>>
+  /** [arbiter-sees-all-claims] */
+  promised: Ballot | undefined
+}
+
+const notInTime = (actor: ActorKey, last: Obstacle | undefined): Error =>
+  new MeshUnavailableError(
+    `${actor} could not find out in time whether a unique value is free${last ? `, because ${last.why}` : ''}. Nothing was changed: try it again`,
+    { executed: 'no' },
+  )
+
+/** About the memory of a claimed key beside its text: its intent, and its place in requests and rulings. */
+const KEY_BYTES = 512
+
+const bytesOf = (added: readonly AddedKeys[]): number =>
+  added.flatMap(({ keys }) => keys).reduce((sum, key) => sum + KEY_BYTES + 2 * key.length, 0)
+
+const tooManyClaims = (actor: ActorKey): Error =>
+  new OverloadedError(
+    `${actor} takes many unique values, and its host is checking too many others. Nothing was changed: make fewer such changes at a time`,
+  )
+
+export class UniqueValues {
+  readonly #parts: QueryParts
+  readonly #claims = new Map<string, Claims>()
+  /** Of the claims that are being checked. */
+  #bytes = 0
+
+  constructor(parts: QueryParts) {
+    this.#parts = parts
+    parts.mesh.answer(INTENTS, (asked) => this.#intents(asked))
+  }
+
+  /** Rejects with TakenError, IndexNotReadyError, OverloadedError, or with MeshUnavailableError once it is not wanted any more. */
+  async claim(actor: ActorKey, added: readonly AddedKeys[], claimant: Claimant): Promise<EndClaim> {
+    const { clock, logger, limits } = this.#parts
+    const since = clock.now()
+    let withdraw: (() => void) | undefined
+    let obstacle: Obstacle | undefined
+    let hasWarned = false
+    const bytes = bytesOf(added)
+    while (bytes >= LARGE_PAYLOAD_BYTES && this.#bytes >= limits.pendingBytes / 2) {
+      if (!claimant.isPatient) throw tooManyClaims(actor)
+      await sleep(clock, LOOK_MS)
+      if (!claimant.isWanted()) throw notInTime(actor, undefined)
+    }
+    this.#bytes += bytes
+    try {
+      for (const pause = new Backoff(...RETRY_MS); ; await sleep(clock, pause.next())) {
+        if (obstacle === undefined || obstacle.kind === 'higher rival') withdraw ??= this.#note(actor, added)
+        const looks = Promise.all(added.map((each) => this.#look(actor, each, claimant)))
+        const found = await this.#whileWanted(looks, claimant, actor, obstacle)
+        obstacle = found.find((each) => each && each.kind !== 'higher rival') ?? found.find(Boolean)
+        const end = withdraw
+        if (obstacle === undefined && end !== undefined)
+          return (log) => (log ? log.onceDurable(log.sequence, end, end) : end()) // [intent-outlasts-write]
+        if (obstacle === undefined) pause.reset()
+        else if (obstacle.kind.endsWith('rival') && clock.now() - since > (claimant.rivalMs ?? Infinity))
+          throw notInTime(actor, obstacle)
+        if (obstacle === undefined || obstacle.kind === 'higher rival') continue
+        withdraw?.() // [lowest-name-goes-first]
+        withdraw = undefined
+        if (obstacle.kind !== 'not ready' || hasWarned || clock.now() - since < BUILDING_MS) continue
+        const text = `${actor} cannot take a unique value yet, because ${obstacle.why}`
+        if (!claimant.isPatient) throw new IndexNotReadyError(text)
+        logger.warn({ actor }, text)
+        hasWarned = true
+      }
+    } catch (error) {
+      withdraw?.()
+      throw error
+    } finally {
+      this.#bytes -= bytes
+    }
+  }
+
+  async #whileWanted<Found>(
+    work: Promise<Found>,
+    { isWanted }: Claimant,
+    actor: ActorKey,
+    last: Obstacle | undefined,
+  ): Promise<Found> {
+    for (;;) {
+      const found = await within(this.#parts.clock, work, LOOK_MS, undefined)
+      if (!isWanted()) throw notInTime(actor, last)
+      if (found !== undefined) return found
+    }
+  }
+
+  /** Returns the function that withdraws the intent. */
+  #note(actor: ActorKey, added: readonly AddedKeys[]): () => void {
+    const intent = { name: nameOfActor(actor) }
+    const places = added.flatMap(({ index, keys }) => {
+      const { intents } = this.#claimsOf(typeOfActor(actor), index.name)
+      return keys.map((key) => [intents, key] as const)
+    })
+    for (const [intents, key] of places) intents.set(key, (intents.get(key) ?? new Set()).add(intent))
+    return () => {
+      for (const [intents, key] of places) {
+        const its = intents.get(key)
+        if (its?.delete(intent) && its.size === 0) intents.delete(key)
+      }
+    }
+  }
+
+  #claimsOf(type: string, index: string): Claims {
+    const title = `${type} ${index}`
+    if (!this.#claims.has(title)) this.#claims.set(title, { intents: new Map(), promised: undefined })
+    return this.#claims.get(title)!
+  }
+
+  #intents({ boot, type, index, ballot }: IntentsRequest): Intents {
+    if (boot !== this.#parts.mesh.boot) throw new Error('has started anew') // [intent-outlasts-write]
+    const claims = this.#claimsOf(type, index)
+    if (claims.promised === undefined || compareBallots(ballot, claims.promised) > 0) claims.promised = ballot
+    const lowest = (its: Set<Intent>) => [...new Set(Array.from(its, ({ name }) => name))].sort().slice(0, 2)
+    return {
+      promised: claims.promised,
+      intents: Array.from(claims.intents, ([key, its]) => [key, lowest(its)]),
+    }
+  }
+
+  /** Undefined if the keys were free at some moment after this call. Rejects with TakenError. */
+  async #look(actor: ActorKey, added: AddedKeys, claimant: Claimant): Promise<Obstacle | undefined> {
+    const { index, keys } = added
+    const name = nameOfActor(actor)
+    const asked: Promise<Ruling>[] = []
+    for (let from = 0; from < keys.length; from += MOST_ROWS)
+      asked.push(this.#ask(actor, { ...added, keys: keys.slice(from, from + MOST_ROWS) }))
+    const rulings = await Promise.all(asked).catch(reasonOf)
+    if (typeof rulings === 'string')
+      return { kind: 'outage', why: `${index.title} cannot be read: ${rulings}` }
+    // The actor's own rows and intents are from its earlier changes.
+    const others = (among: 'holders' | 'rivals'): readonly string[] =>
+      rulings
+        .flatMap((ruling) => ruling[among].flatMap(([, names]) => names))
+        .filter((other) => other !== name && !claimant.partners?.includes(other))
+    if (others('holders').length > 0)
+      throw new TakenError(
+        `another ${typeOfActor(actor)} has that value in ${index.title}, so ${actor} was not changed. Choose another value`,
+        index.name,
+      )
+    if (this.#hasLaterHost(actor)) {
+      claimant.awaitMove?.()
+      return {
+        kind: 'not ready',
+        why: 'its shard has yet to move to a host with the new version of a unique index',
+      }
+    }
+    const why = rulings.find((ruling) => ruling.why !== '')?.why
+    if (why !== undefined) return { kind: 'not ready', why: `${index.title} is not ready: ${why}` }
+    const rivals = others('rivals')
+    if (rivals.length === 0) return undefined
+    const kind = rivals.some((rival) => rival < name) ? 'lower rival' : 'higher rival'
+    return { kind, why: 'another actor is about to take it' }
+  }
+
+  /** [shards-follow-unique-index]. That host's function may find the value taken. */
+  #hasLaterHost(actor: ActorKey): boolean {
+    const { mesh } = this.#parts
+    const [registry, type] = [mesh.registry!, typeOfActor(actor)]
+    const isLater = (host: Able): boolean =>
+      compareUnique(host, registry.peers.get(mesh.self) ?? host, type) > 0
+    if (!liveHostsOf(registry, type).some(isLater)) return false
+    return (
+      registry.shards.types.get(type)?.downgradeTo === undefined &&
+      mesh.ownerWith(actor, isLater) !== undefined
+    )
+  }
+
+  /** All owners try the replicas in the same order, so the first that is ready becomes the arbiter. */
+  async #ask(
+    actor: ActorKey,
+    { index: { name: index, definition }, keys, isRepair }: AddedKeys,
+  ): Promise<Ruling> {
+    const type = typeOfActor(actor)
+    const { mesh, requests, checkOpen } = this.#parts
+    const refusals: string[] = []
+    let unready: Ruling | undefined
+    checkOpen()
+    for (const { boot } of replicasFor(mesh.registry!, type, index, definition))
+      try {
+        const { promised } = this.#claimsOf(type, index)
+        const claim = {
+          type,
+          index,
+          name: nameOfActor(actor),
+          isRepair,
+          keys,
+          definition,
+          promised,
+          placement: placementOf(mesh.registry!, type),
+        }
+        const ruling = await requests.ask(boot, CLAIM, claim, QUERY_MS)
+        if (ruling.why === '') return ruling
+        unready ??= ruling
+      } catch (error) {
+        refusals.push(reasonOf(error))
+      }
+    if (unready === undefined) throw new Error(refusals.join('; ') || 'no host with that index is running')
+    return unready
+  }
+}
