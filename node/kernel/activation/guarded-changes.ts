@@ -50,7 +50,7 @@ export function takeClaims([first, ...others]: readonly Claim[], claimant: Claim
 /** A change that is to become the next record of a live actor. */
 interface NextChange extends Claimant, Pick<ProposedChange, 'onCost'> {
   /** Only the record of a call creates a provisional actor. */
-  readonly by: 'call' | 'hook' | 'workflow'
+  readonly by: 'call' | 'hook' | 'companion'
   readonly work: Work
   readonly patches: Uint8Array | undefined
   readonly taskQueue: readonly TaskQueueChange[]

@@ -204,6 +204,7 @@ export class LiveActor {
     })
     this.#companionsByType = (this.#companionsByType ?? new Map()).set(type, made)
     this.companions = [...this.companions, made]
+    if (this.taskQueue.isStopped) made.stop?.(false) // A write that ends during a drain can still need a companion.
     return made
   }
 

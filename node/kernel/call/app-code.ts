@@ -9,7 +9,7 @@
 //     a method: called, sent, or run by an alarm           the method and its arguments       activation/suspects.ts
 //     the method of a job                                  the method, at any time            activation/suspects.ts
 //     a watched method, or a live query                    the method and its arguments       watches/watched-run.ts
-//     a workflow, with its steps and turns                 the method and the workflow's ID   workflows/parts.ts
+//     a workflow, with its steps and turns                 the method and the workflow's ID   workflows/invoke.ts
 //     constructor, hooks, `loadState`                      the actor's start                  activation/activator.ts
 //     `migrate`, `downgrade`, `schema`                     the actor's start                  activation/converter.ts
 //     those, or an index function, on a stored state       the actor's start                  execute/shapes.ts

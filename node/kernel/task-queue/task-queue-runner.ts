@@ -162,6 +162,10 @@ export class TaskQueueRunner {
     return isSent || (isUrgent && this.#waitingSends !== undefined)
   }
 
+  get isStopped(): boolean {
+    return this.#stopped
+  }
+
   /** The number of queues in its outbox. */
   get lines(): number {
     return this.#outbox?.lines ?? 0

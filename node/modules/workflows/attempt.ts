@@ -16,7 +16,7 @@ import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { type RunSpan, tracing } from '../../ports/tracing.ts'
 import { type FlowRequest, FlowScope } from './flow-requests.ts'
-import { blamedFor, invoke, NOTED } from './parts.ts'
+import { blamedFor, invoke, NOTED } from './invoke.ts'
 import type { Place } from './places.ts'
 import type { StepEntry, WorkflowHead } from './workflow-table.ts'
 
@@ -29,6 +29,19 @@ const OVERTIME_MS = 60_000
 export type Ending =
   | { readonly result: Uint8Array }
   | { readonly error: ErrorFrame; readonly isMistake?: boolean }
+
+/**
+ * Errors of the mesh about the code itself [bug-is-no-outcome]. Those of calls to other actors arrive under another
+ * name.
+ */
+const MISTAKES: ReadonlySet<string | undefined> = new Set([
+  'BAD_STATE_CHANGE',
+  'UNSERIALISABLE_STATE',
+  'TOO_LARGE',
+])
+
+export const isMistake = ({ error, isMistake }: Extract<Ending, { readonly error: ErrorFrame }>): boolean =>
+  isMistake === true || (error.kind === 'mesh' && MISTAKES.has(error.code))
 
 export class Attempt {
   readonly #parts: CompanionParts

@@ -58,11 +58,11 @@ import { MOVE_PAUSE_MS } from '../../kernel/task-queue/limits.ts'
 import { pauseAfter } from '../../kernel/type/retry-policy.ts'
 import { needsConversion } from '../../kernel/type/stored-work.ts'
 import { sleep } from '../../ports/timing.ts'
-import { Attempt, type Ending, seedOfName } from './attempt.ts'
+import { Attempt, type Ending, isMistake, seedOfName } from './attempt.ts'
 import { Branches, type FlowBranch, type Fork } from './branches.ts'
 import { Fit, UNDEFINED, workflowFor } from './fit.ts'
 import { type BranchId, type FlowRequest, FlowScope, type NameRequest } from './flow-requests.ts'
-import { beginPoisonCheck, blamedFor, type Change, checked, invoke, NOTED } from './parts.ts'
+import { beginPoisonCheck, blamedFor, type Change, checked, invoke, NOTED } from './invoke.ts'
 import type { Place } from './places.ts'
 import {
   cannotLose,
@@ -83,15 +83,6 @@ import { checkRunnable, endOf, WorkflowsDraft } from './workflows-draft.ts'
 
 const KEPT_ERRORS = 5
 const NO_ARGUMENTS = encode([])
-/**
- * Errors of the mesh about the code itself [bug-is-no-outcome]. Those of calls to other actors arrive under another
- * name.
- */
-const MISTAKES: ReadonlySet<string | undefined> = new Set([
-  'BAD_STATE_CHANGE',
-  'UNSERIALISABLE_STATE',
-  'TOO_LARGE',
-])
 
 /** A name for which the code waits. */
 interface Open extends PromiseWithResolvers<Uint8Array> {
@@ -934,6 +925,3 @@ export class WorkflowRun {
 }
 
 const isShielded = ({ request, branch }: Open): boolean => request.cancellable === false || branch.isShielded
-
-const isMistake = ({ error, isMistake }: Extract<Ending, { readonly error: ErrorFrame }>): boolean =>
-  isMistake === true || (error.kind === 'mesh' && MISTAKES.has(error.code))

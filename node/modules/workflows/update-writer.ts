@@ -7,7 +7,7 @@ import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { Attempt } from './attempt.ts'
 import { STORE_UPDATES } from './flow-requests.ts'
-import { checked, invoke } from './parts.ts'
+import { checked, invoke } from './invoke.ts'
 
 /** Streamed text looks fluent at this interval, and costs twenty records a second. */
 const UPDATE_MS = 50

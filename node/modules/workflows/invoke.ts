@@ -1,4 +1,4 @@
-// How the code of a workflow runs on its live actor: in the executor, under a poison check, and past the indexes.
+// How the code of a workflow runs on its live actor: in the executor, under a poison check, and past the guards.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
@@ -57,7 +57,7 @@ export async function checked(
   try {
     const { patches } = outcome
     const end = await checkChange(parts, {
-      by: 'workflow',
+      by: 'companion',
       work,
       patches,
       taskQueue,
