@@ -12,8 +12,8 @@ import {
   type FromWorker,
   moved,
   own,
-  type SyncRequest,
   type ToWorker,
+  type WorkerRequest,
   type WorkerStart,
 } from './messages.ts'
 import { WorkerSide, type WorkerSideInit } from './worker-side.ts'
@@ -32,7 +32,7 @@ const strayed = (error: unknown): void =>
 process.on('uncaughtException', strayed).on('unhandledRejection', strayed)
 
 /** Blocks the event loop until the other thread has answered, which it does at once. */
-function ask(syncRequest: SyncRequest): AnswerTo {
+function ask(syncRequest: WorkerRequest): AnswerTo {
   const { lock, answers } = start.syncRequests
   Atomics.store(lock, 0, 0)
   const message: FromWorker = { t: 'ask', syncRequest }

@@ -3,19 +3,12 @@
 
 import type { MessagePort } from 'node:worker_threads'
 import { hasOwnBuffer } from '../../../checkpoint/free-buffer.ts'
-import type { Referent } from '../../../checkpoint/records/reference.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { CallOptions } from '../../api/call-options.ts'
-import type { ChangesOptions } from '../../api/indexes.ts'
-import type { AlarmTime } from '../../api/running-call.ts'
-import type { ActorStatus } from '../../api/status.ts'
-import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { ContextData } from '../../kernel/execute/context.ts'
 import type { Invocation, Outcome } from '../../kernel/execute/executor.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
-import type { Selection } from '../queries/query-requests.ts'
-import type { FlowRequest, FlowScope } from '../workflows/flow-requests.ts'
+import type { FlowScope } from '../workflows/flow-requests.ts'
 
 /** The first data of a worker. */
 export interface WorkerStart {
@@ -76,55 +69,14 @@ export type ToWorker =
   | { readonly t: 'answer'; readonly call: number; readonly value: Uint8Array | undefined }
   | { readonly t: 'failed'; readonly call: number; readonly error: ErrorFrame }
 
-export interface Calling {
-  readonly call: number
-  /** The run that makes the call; undefined if it comes from none. */
-  readonly run: number | undefined
-  readonly target: Referent
-  readonly method: string
-  readonly args: Uint8Array
-  readonly options: PlainOptions
+/** Names a handler in requests.ts, and has its arguments. */
+export interface WorkerRequest {
+  readonly name: string
+  readonly args: readonly unknown[]
 }
 
-interface OfIndex {
-  readonly call: number
-  readonly type: string
-  readonly index: string
-}
-
-/** The options that can be sent. The worker side handles the signal itself. */
-export type PlainOptions = Omit<CallOptions, 'signal'>
-
-/** Requests to the task queue of a run. */
-export type SyncRequest =
-  | {
-      readonly t: 'set'
-      readonly run: number
-      readonly id: string | undefined
-      readonly when: AlarmTime
-      readonly method: string
-      readonly args: Uint8Array
-    }
-  | { readonly t: 'unset'; readonly run: number; readonly id: string }
-  | { readonly t: 'list'; readonly run: number }
-  | { readonly t: 'deleteSelf'; readonly run: number }
-  | {
-      readonly t: 'start'
-      readonly run: number
-      readonly id: string
-      readonly method: string
-      readonly args: Uint8Array
-    }
-  | { readonly t: 'cancel'; readonly run: number; readonly id: string }
-  | { readonly t: 'workflows'; readonly run: number }
-  | { readonly t: 'status'; readonly target: Referent }
-  /** Answered with undefined if nothing has changed since the last time. */
-  | { readonly t: 'present' }
-
-/** Their answers. */
-export type AnswerTo =
-  | { readonly value: string | boolean | Uint8Array | ActorStatus | readonly WorkflowStatus[] | undefined }
-  | { readonly error: ErrorFrame }
+/** The answer to a synchronous request. */
+export type AnswerTo = { readonly value: unknown } | { readonly error: ErrorFrame }
 
 export type FromWorker =
   /** `mustClose`: the thread has services to close, and then ends by itself, once its line is closed. */
@@ -139,41 +91,11 @@ export type FromWorker =
   /** [reader-never-guesses] */
   | { readonly t: 'needsObject'; readonly run: number }
   | { readonly t: 'done'; readonly run: number; readonly outcome: Outcome }
-  | ({ readonly t: 'call' | 'send' | 'watch' } & Calling)
-  | ({ readonly t: 'history' } & Calling)
-  /** Without a selection, it requests the status. */
-  | (OfIndex &
-      Pick<Calling, 'run' | 'options'> & { readonly t: 'query'; readonly selection: Selection | undefined })
-  | (Pick<Calling, 'call' | 'run' | 'options'> & {
-      readonly t: 'states'
-      readonly type: string
-      readonly names: readonly string[]
-    })
-  | (OfIndex & { readonly t: 'watchIndex'; readonly selection: Selection })
-  /** Requests the next change of a feed. The first request begins it. */
-  | {
-      readonly t: 'change'
-      readonly call: number
-      readonly feed: number
-      readonly type: string
-      readonly options: Omit<ChangesOptions, 'signal'>
-    }
-  | { readonly t: 'flow'; readonly call: number; readonly run: number; readonly request: FlowRequest }
-  /** Waits at the output gate. */
-  | { readonly t: 'pass'; readonly call: number; readonly run: number }
-  | {
-      readonly t: 'checkpoint'
-      readonly call: number
-      readonly run: number
-      readonly patches: Uint8Array | undefined
-      readonly hasUsedIds: boolean
-    }
-  /** Requests the next state of a watch, or one that is as fresh as a read. */
-  | { readonly t: 'state'; readonly call: number; readonly watch: number; readonly isFresh: boolean }
-  /** Ends a watch or a feed. */
-  | { readonly t: 'close'; readonly call: number }
-  | { readonly t: 'abort'; readonly call: number }
-  | { readonly t: 'ask'; readonly syncRequest: SyncRequest }
+  /** Gets an `answer` or `failed` with the same number. */
+  | ({ readonly t: 'request'; readonly call: number } & WorkerRequest)
+  /** Gets no answer. */
+  | ({ readonly t: 'notice' } & WorkerRequest)
+  | { readonly t: 'ask'; readonly syncRequest: WorkerRequest }
 
 /** Shared memory, by which the peer's thread can take a run back from a worker that is too busy to hear messages. */
 export type Claim = Int32Array

@@ -19,7 +19,6 @@ import type {
 import type { KeyValueStore } from '../../api/kv.ts'
 import { outside } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
-import type { ActorStatus } from '../../api/status.ts'
 import type { Watch } from '../../api/watch.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { Cancellation } from '../../kernel/call/cancellation.ts'
@@ -39,21 +38,15 @@ import { NOBODY, refusePresence } from '../watches/presence.ts'
 import { Reader, type ReaderInit } from '../watches/reader.ts'
 import { FlowScope } from '../workflows/flow-requests.ts'
 import type { AnswerTo } from './messages.ts'
-import {
-  type Calling,
-  type FromWorker,
-  moved,
-  ownOutput,
-  type SyncRequest,
-  type ToWorker,
-} from './messages.ts'
+import { type FromWorker, moved, ownOutput, type ToWorker, type WorkerRequest } from './messages.ts'
+import type { Calling, Querying, WorkerRequests } from './requests.ts'
 import { followRelayed } from './watches.ts'
 
 /** The connection of a worker to the thread that started it. */
 export interface Line {
   readonly post: (message: FromWorker, buffers: ArrayBuffer[]) => void
   /** Answers at once. */
-  readonly ask: (syncRequest: SyncRequest) => AnswerTo
+  readonly ask: (syncRequest: WorkerRequest) => AnswerTo
   readonly clock: Clock
 }
 
@@ -65,6 +58,12 @@ export interface PeerProxyInit extends Line {
 
 /** A result. Undefined for a send. */
 type Answered = Uint8Array | undefined
+
+type SyncHandlers = WorkerRequests['syncHandlers']
+type NoticeHandlers = WorkerRequests['noticeHandlers']
+type AsyncName = keyof WorkerRequests['asyncHandlers']
+type AsyncArgs<Name extends AsyncName> =
+  Parameters<WorkerRequests['asyncHandlers'][Name]> extends [number, ...infer Args] ? Args : never
 
 export class PeerProxy {
   readonly #init: PeerProxyInit
@@ -108,34 +107,33 @@ export class PeerProxy {
 
   readonly index = ((given: string | ActorClass, name: string) => {
     const { type, index } = queriedIndex(this.#init.types, given, name)
-    const select = async (selection: Selection | undefined, { signal, timeoutMs }: QueryOptions) => {
-      const options = timeoutMs === undefined ? {} : { timeoutMs }
-      const asked = { call: this.#next++, run: this.#runOfNow(), type, index, selection, options }
-      return decodeUser((await this.#abortable({ t: 'query', ...asked }, signal))!, this.makeRef)
+    const select = async (selection: Selection | undefined, options: QueryOptions) => {
+      const answer = this.#abortable(options.signal, 'query', this.#querying(type, options), index, selection)
+      return decodeUser((await answer)!, this.makeRef)
     }
     return makeIndexRef({
       select,
       status: (options) => select(undefined, options) as Promise<IndexStatus>,
       watch: (selection, options) =>
-        this.#relayed(parseActorKey(`${type}.indexes.${index}`), 'watch', options, (call) => ({
-          t: 'watchIndex',
-          call,
-          type,
-          index,
-          selection,
-        })),
+        this.#relayed(parseActorKey(`${type}.indexes.${index}`), 'watch', options, (watch) =>
+          this.#notify('watchIndex', watch, type, index, selection),
+        ),
     })
   }) as IndexOf
 
   readonly states = (async (
     given: string | ActorClass,
     all: Iterable<string>,
-    { signal, timeoutMs }: QueryOptions = {},
+    options: QueryOptions = {},
   ) => {
     const { type } = queriedType(this.#init.types, given)
-    const options = timeoutMs === undefined ? {} : { timeoutMs }
-    const asked = { call: this.#next++, run: this.#runOfNow(), type, names: namesIn(type, all), options }
-    return decodeUser((await this.#abortable({ t: 'states', ...asked }, signal))!, this.makeRef)
+    const answer = this.#abortable(
+      options.signal,
+      'states',
+      this.#querying(type, options),
+      namesIn(type, all),
+    )
+    return decodeUser((await answer)!, this.makeRef)
   }) as StatesOf
 
   readonly changes = (given: string | ActorClass, all: ChangesOptions): AsyncIterable<Change> => {
@@ -143,9 +141,9 @@ export class PeerProxy {
     const options = { after: all.after, follow: all.follow }
     return feedLoops(type, all, (signal) => {
       const feed = this.#next++
-      signal.addEventListener('abort', () => this.#init.post({ t: 'close', call: feed }, []))
+      signal.addEventListener('abort', () => this.#notify('close', feed))
       return async () => {
-        const change = await this.#request({ t: 'change', call: this.#next++, feed, type, options })
+        const change = await this.#request('nextChange', [feed, type, options])
         return decodeUser(change!, this.makeRef) as Change | undefined
       }
     })
@@ -154,7 +152,7 @@ export class PeerProxy {
   readonly makeRef: MakeRef = (referent) => this.#refTo(referent)
 
   readonly present = (): ReadonlyMap<string, unknown> => {
-    const changed = this.#ask({ t: 'present' }) as Uint8Array | undefined
+    const changed = this.#ask('present')
     if (changed !== undefined)
       this.#present = decodeUser(changed, this.makeRef) as ReadonlyMap<string, unknown>
     return this.#present
@@ -162,12 +160,12 @@ export class PeerProxy {
 
   /** Resolves when everything before that run is durable. */
   async pass(run: number): Promise<void> {
-    await this.#request({ t: 'pass', call: this.#next++, run })
+    await this.#request('pass', [run])
   }
 
   async checkpoint(run: number, { patches: change, hasUsedIds }: Checkpoint): Promise<void> {
     const patches = change && ownOutput(change)
-    await this.#request({ t: 'checkpoint', call: this.#next++, run, patches, hasUsedIds }, moved(patches))
+    await this.#request('checkpoint', [run, patches, hasUsedIds], moved(patches))
   }
 
   /** The names of a workflow that is over get no answers, so they are forgotten then. */
@@ -179,40 +177,39 @@ export class PeerProxy {
     const ask: FlowScope['ask'] = async (request) => {
       const call = this.#next++
       if (place === 'workflow') calls.push(call)
-      return (await this.#request({ t: 'flow', call, run, request }))!
+      return (await this.#request('flow', [run, request], [], call))!
     }
     return new FlowScope(place, ask)
   }
 
   workflows(run: number): readonly WorkflowStatus[] {
-    return this.#ask({ t: 'workflows', run }) as readonly WorkflowStatus[]
+    return this.#ask('workflows', run) as readonly WorkflowStatus[]
   }
 
   alarms(run: number): readonly ScheduledCall[] {
-    return decodeUser(this.#ask({ t: 'list', run }) as Uint8Array, this.makeRef) as readonly ScheduledCall[]
+    return decodeUser(this.#ask('alarms', run), this.makeRef) as readonly ScheduledCall[]
   }
 
   taskQueue(run: number): TaskQueueView {
     const { info } = this.#init
-    const ask = (syncRequest: SyncRequest): unknown => this.#ask(syncRequest)
     return {
       info,
       workflows: {
         start: (id, method, values) => {
           const args = ownOutput(encodeArguments(values, `${info.name}.${method}`))
-          return ask({ t: 'start', run, id, method, args }) as boolean
+          return this.#ask('startWorkflow', run, id, method, args)
         },
-        cancel: (id) => ask({ t: 'cancel', run, id }) as boolean,
+        cancel: (id) => this.#ask('cancelWorkflow', run, id),
         list: () => this.workflows(run),
       },
       // References make one-way calls, and send them themselves.
       send: () => {},
       set: (id, when, method, values) => {
         const args = ownOutput(encodeArguments(values, `${info.name}.${method}`))
-        return ask({ t: 'set', run, id, when, method, args }) as string
+        return this.#ask('setAlarm', run, id, when, method, args)
       },
-      deleteSelf: () => void ask({ t: 'deleteSelf', run }),
-      cancel: (id) => ask({ t: 'unset', run, id }) as boolean,
+      deleteSelf: () => this.#ask('deleteSelf', run),
+      cancel: (id) => this.#ask('cancelAlarm', run, id),
       list: () => this.alarms(run),
     }
   }
@@ -230,7 +227,7 @@ export class PeerProxy {
       presence: refusePresence,
       history: async (options) =>
         (await this.#call(target, 'history', [options], {}, 'history')) as ActorHistory,
-      status: () => this.#ask({ t: 'status', target }) as ActorStatus | undefined,
+      status: () => this.#ask('status', target),
     })
   }
 
@@ -254,17 +251,18 @@ export class PeerProxy {
     args: readonly unknown[],
     { signal, ...options }: CallOptions,
   ): Promise<Answered> {
-    const calling = this.#calling(target, method, args, options)
-    return this.#abortable({ t, ...calling } as FromWorker & Calling, signal)
+    return this.#abortable(signal, t, this.#calling(target, method, args, options))
   }
 
   /** Removes the abort listener when the request has ended. */
-  #abortable(
-    message: FromWorker & { readonly call: number },
+  #abortable<Name extends AsyncName>(
     signal: AbortSignal | undefined,
+    name: Name,
+    ...args: AsyncArgs<Name>
   ): Promise<Answered> {
-    const abort = (): void => this.#init.post({ t: 'abort', call: message.call }, [])
-    const answer = this.#request(message)
+    const call = this.#next++
+    const abort = (): void => this.#notify('abort', call)
+    const answer = this.#request(name, args, [], call)
     if (signal?.aborted) abort()
     signal?.addEventListener('abort', abort, { once: true })
     return answer
@@ -278,29 +276,27 @@ export class PeerProxy {
   #watch(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Watch<unknown> {
     const calling = this.#calling(target, method, args, {})
     const key = actorKey(target.type, target.name)
-    return this.#relayed(key, method, options, (call) => ({ t: 'watch', ...calling, call }))
+    return this.#relayed(key, method, options, (watch) => this.#notify('watch', watch, calling))
   }
 
   #relayed(
     key: ActorKey,
     method: string,
     options: CallOptions,
-    opening: (watch: number) => FromWorker,
+    open: (watch: number) => void,
   ): Watch<unknown> {
-    const { post, clock } = this.#init
     const follow: ReaderInit['follow'] = (listener) => {
       const watch = this.#next++
-      post(opening(watch), [])
-      const fetch = (isFresh: boolean) => this.#request({ t: 'state', call: this.#next++, watch, isFresh })
-      return followRelayed(fetch, () => post({ t: 'close', call: watch }, []), this.makeRef, listener)
+      open(watch)
+      const fetch = (isFresh: boolean) => this.#request('nextState', [watch, isFresh])
+      return followRelayed(fetch, () => this.#notify('close', watch), this.makeRef, listener)
     }
-    return new Reader({ target: { key }, method, options, clock, follow })
+    return new Reader({ target: { key }, method, options, clock: this.#init.clock, follow })
   }
 
   #calling(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Calling {
     const { timeoutMs, maxRetries, durability, idempotencyKey, keyOwner, mustExist } = options
     return {
-      call: this.#next++,
       run: this.#runOfNow(),
       target,
       method,
@@ -316,22 +312,37 @@ export class PeerProxy {
     }
   }
 
+  #querying(type: string, { timeoutMs }: QueryOptions): Querying {
+    return { run: this.#runOfNow(), type, options: timeoutMs === undefined ? {} : { timeoutMs } }
+  }
+
   #runOfNow(): number | undefined {
     const scope = currentScope()
     return scope && this.#runs.get(scope.chain)
   }
 
-  #request(message: FromWorker & { readonly call: number }, buffers: ArrayBuffer[] = []): Promise<Answered> {
+  #request<Name extends AsyncName>(
+    name: Name,
+    args: AsyncArgs<Name>,
+    buffers: ArrayBuffer[] = [],
+    call = this.#next++,
+  ): Promise<Answered> {
     const answer = Promise.withResolvers<Answered>()
-    this.#waiting.set(message.call, answer)
-    this.#init.post(message, buffers)
+    this.#waiting.set(call, answer)
+    this.#init.post({ t: 'request', call, name, args }, buffers)
     return answer.promise
   }
 
-  /** Answered synchronously, because a method uses its task queue in the middle of a statement. */
-  #ask(syncRequest: SyncRequest): unknown {
-    const answer = outside(() => this.#init.ask(syncRequest))
+  #notify<Name extends keyof NoticeHandlers>(name: Name, ...args: Parameters<NoticeHandlers[Name]>): void {
+    this.#init.post({ t: 'notice', name, args }, [])
+  }
+
+  #ask<Name extends keyof SyncHandlers>(
+    name: Name,
+    ...args: Parameters<SyncHandlers[Name]>
+  ): ReturnType<SyncHandlers[Name]> {
+    const answer = outside(() => this.#init.ask({ name, args }))
     if ('error' in answer) throw fromFrame(answer.error, this.makeRef)
-    return answer.value
+    return answer.value as ReturnType<SyncHandlers[Name]>
   }
 }

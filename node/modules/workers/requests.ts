@@ -7,22 +7,17 @@ import type { CallOptions } from '../../api/call-options.ts'
 import { StateError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
 import type { Change, ChangesOptions, QueryOptions } from '../../api/indexes.ts'
+import type { AlarmTime } from '../../api/running-call.ts'
 import { outside } from '../../api/running-call.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Watch } from '../../api/watch.ts'
 import type { CallScope, TaskQueueView } from '../../kernel/call/scope.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
+import type { Selection } from '../queries/query-requests.ts'
 import type { InvokeIndex } from '../queries/reads/index-ref.ts'
+import type { FlowRequest } from '../workflows/flow-requests.ts'
 import { flowOf } from '../workflows/flow-requests.ts'
-import {
-  type AnswerTo,
-  type Calling,
-  type FromWorker,
-  moved,
-  own,
-  type SyncRequest,
-  type ToWorker,
-} from './messages.ts'
+import { type AnswerTo, type FromWorker, moved, own, type ToWorker, type WorkerRequest } from './messages.ts'
 import { RelayedWatch } from './watches.ts'
 
 /** Makes calls from this peer, with encoded arguments and results, in the current scope. */
@@ -45,6 +40,25 @@ export interface WorkerRequestsInit {
   readonly post: (message: ToWorker, buffers?: ArrayBuffer[]) => void
 }
 
+/** The worker side handles the signal itself. */
+type PlainOptions = Omit<CallOptions, 'signal'>
+
+export interface Querying {
+  /** The run that makes the request; undefined if it comes from none. */
+  readonly run: number | undefined
+  readonly type: string
+  readonly options: PlainOptions
+}
+
+export interface Calling extends Omit<Querying, 'type'> {
+  readonly target: Referent
+  readonly method: string
+  readonly args: Uint8Array
+}
+
+const handle = (handlers: object, name: string, args: readonly unknown[]): unknown =>
+  Reflect.get(handlers, name)(...args)
+
 const nothing = (): undefined => undefined
 
 const overText = (what: string): StateError =>
@@ -65,56 +79,99 @@ export class WorkerRequests {
     this.#init = init
   }
 
+  /** Each gets the number of its request first. peer-proxy.ts takes the types of its requests from these three tables. */
+  readonly asyncHandlers = {
+    call: (call: number, { run, target, method, args, options }: Calling) =>
+      this.#inScope(run, () => this.#init.calls.call(target, method, args, this.#abortable(call, options))),
+    send: (call: number, { run, target, method, args, options }: Calling) =>
+      this.#inScope(run, () =>
+        this.#init.calls.send(target, method, args, this.#abortable(call, options)).then(nothing),
+      ),
+    history: (_: number, { run, target, args }: Calling) =>
+      this.#inScope(run, async () => {
+        const [range] = decodeUser(args, asReference) as [HistoryOptions?]
+        return encodeUser(await this.#init.calls.history(target, range), 'result')
+      }),
+    /** Without a selection, it answers with the status of the index. */
+    query: (
+      call: number,
+      { run, type, options }: Querying,
+      index: string,
+      selection: Selection | undefined,
+    ) =>
+      this.#inScope(run, async () => {
+        const [invoke, abortable] = [this.#init.calls.index(type, index), this.#abortable(call, options)]
+        return encode(await (selection ? invoke.select(selection, abortable) : invoke.status(abortable)))
+      }),
+    states: (call: number, { run, type, options }: Querying, names: readonly string[]) =>
+      this.#inScope(run, async () =>
+        encode(await this.#init.calls.states(type, names, this.#abortable(call, options))),
+      ),
+    /** The first request begins the feed. The worker itself ties a feed or a watch to its run. */
+    nextChange: (_: number, feed: number, type: string, options: Omit<ChangesOptions, 'signal'>) =>
+      outside(async () => {
+        const changes =
+          this.#feeds.get(feed) ?? this.#init.calls.changes(type, options)[Symbol.asyncIterator]()
+        this.#feeds.set(feed, changes)
+        return encode((await changes.next()).value)
+      }),
+    /** The next state of a watch, or one that is as fresh as a read. */
+    nextState: (_: number, watch: number, isFresh: boolean) =>
+      outside(async () => this.#watches.get(watch)?.[isFresh ? 'fresh' : 'next']()),
+    /** Waits at the output gate. */
+    pass: (_: number, run: number) => this.#inOpenRun(run, (scope) => scope.pass()),
+    checkpoint: (_: number, run: number, patches: Uint8Array | undefined, hasUsedIds: boolean) =>
+      this.#inOpenRun(run, (scope) => outside(() => scope.save(patches, hasUsedIds))),
+    flow: (_: number, run: number, request: FlowRequest) =>
+      outside(async () => flowOf(this.#init.scope(run))?.ask(request)),
+  } satisfies Record<string, (call: number, ...args: never[]) => Promise<Uint8Array | undefined>>
+
+  readonly noticeHandlers = {
+    watch: (watch: number, { target, method, args }: Calling) =>
+      this.#relay(watch, () => this.#init.calls.watch(target, method, args)),
+    watchIndex: (watch: number, type: string, index: string, selection: Selection) =>
+      this.#relay(watch, () => this.#init.calls.index(type, index).watch(selection, {})),
+    close: (watchOrFeed: number) => {
+      void this.#feeds.get(watchOrFeed)?.return?.()
+      this.#feeds.delete(watchOrFeed)
+      this.#watches.get(watchOrFeed)?.close()
+      this.#watches.delete(watchOrFeed)
+    },
+    abort: (call: number) => this.#aborts.get(call)?.abort(),
+  }
+
+  /** The worker blocks until it has the answer, because a method uses its task queue in the middle of a statement. */
+  readonly syncHandlers = {
+    status: (target: Referent) => this.#init.calls.status(target),
+    /** Undefined if nothing has changed since the last time. */
+    present: () => {
+      const known = this.#present
+      this.#present = this.#init.present()
+      return known === this.#present ? undefined : own(encodeUser(this.#present, 'present'))
+    },
+    alarms: (run: number) => own(encodeUser(this.#init.scope(run)?.alarms(), 'list')),
+    setAlarm: (run: number, id: string | undefined, when: AlarmTime, method: string, args: Uint8Array) =>
+      this.#taskQueue(run).set(id, when, method, decodeUser(args, asReference) as unknown[]),
+    cancelAlarm: (run: number, id: string) => this.#taskQueue(run).cancel(id),
+    deleteSelf: (run: number) => void this.#taskQueue(run).deleteSelf(),
+    workflows: (run: number) => this.#init.scope(run)?.workflows(),
+    startWorkflow: (run: number, id: string, method: string, args: Uint8Array) =>
+      this.#taskQueue(run).workflows.start(id, method, decodeUser(args, asReference) as unknown[]),
+    cancelWorkflow: (run: number, id: string) => this.#taskQueue(run).workflows.cancel(id),
+  }
+
   hear(message: FromWorker): void {
-    switch (message.t) {
-      case 'call':
-      case 'send':
-      case 'history':
-        return this.#settle(
-          message.call,
-          this.#inScope(message.run, () => this.#call(message)),
-        )
-      case 'query':
-        return this.#settle(
-          message.call,
-          this.#inScope(message.run, () => this.#query(message)),
-        )
-      case 'states':
-        return this.#settle(
-          message.call,
-          this.#inScope(message.run, async () =>
-            encode(await this.#init.calls.states(message.type, message.names, this.#abortable(message))),
-          ),
-        )
-      case 'change':
-        return this.#settle(
-          message.call,
-          outside(() => this.#change(message)),
-        )
-      case 'watch':
-      case 'watchIndex':
-        return this.#watch(message)
-      case 'state':
-        return this.#state(message)
-      case 'pass':
-        return this.#inOpenRun(message, (scope) => scope.pass())
-      case 'checkpoint':
-        return this.#inOpenRun(message, (scope) =>
-          outside(() => scope.save(message.patches, message.hasUsedIds)),
-        )
-      case 'flow':
-        return this.#settle(
-          message.call,
-          outside(async () => flowOf(this.#init.scope(message.run))?.ask(message.request)),
-        )
-      case 'close':
-        void this.#feeds.get(message.call)?.return?.()
-        this.#feeds.delete(message.call)
-        this.#watches.get(message.call)?.close()
-        return void this.#watches.delete(message.call)
-      case 'abort':
-        return this.#aborts.get(message.call)?.abort()
-      default:
+    if (message.t === 'notice') handle(this.noticeHandlers, message.name, message.args)
+    if (message.t !== 'request') return
+    const { call, name, args } = message
+    this.#settle(call, handle(this.asyncHandlers, name, [call, ...args]) as Promise<Uint8Array | undefined>)
+  }
+
+  answer({ name, args }: WorkerRequest): AnswerTo {
+    try {
+      return { value: handle(this.syncHandlers, name, args) }
+    } catch (error) {
+      return { error: toFrame(error) }
     }
   }
 
@@ -127,59 +184,20 @@ export class WorkerRequests {
     this.#aborts.clear()
   }
 
-  async #call(calling: Extract<FromWorker, Calling>): Promise<Uint8Array | undefined> {
-    const { calls } = this.#init
-    const { t, target, method, args } = calling
-    const options = this.#abortable(calling)
-    if (t === 'send') return calls.send(target, method, args, options).then(nothing)
-    if (t !== 'history') return calls.call(target, method, args, options)
-    const [range] = decodeUser(args, asReference) as [HistoryOptions?]
-    return encodeUser(await calls.history(target, range), 'result')
-  }
-
-  #abortable({ call, options }: Pick<Calling, 'call' | 'options'>): CallOptions {
+  #abortable(call: number, options: PlainOptions): CallOptions {
     const controller = new AbortController()
     this.#aborts.set(call, controller)
     return { ...options, signal: controller.signal }
   }
 
-  async #query(asked: FromWorker & { readonly t: 'query' }): Promise<Uint8Array> {
-    const index = this.#init.calls.index(asked.type, asked.index)
-    const options = this.#abortable(asked)
-    return encode(await (asked.selection ? index.select(asked.selection, options) : index.status(options)))
+  #relay(watch: number, open: () => Watch<unknown>): void {
+    const relayed = outside(() => new RelayedWatch(open))
+    this.#watches.set(watch, relayed)
   }
 
-  /** Here and for a watch, the worker sees to it that it belongs to its run. */
-  async #change({ feed, type, options }: FromWorker & { readonly t: 'change' }): Promise<Uint8Array> {
-    if (!this.#feeds.has(feed))
-      this.#feeds.set(feed, this.#init.calls.changes(type, options)[Symbol.asyncIterator]())
-    return encode((await this.#feeds.get(feed)!.next()).value)
-  }
-
-  #watch(asked: Calling | (FromWorker & { readonly t: 'watchIndex' })): void {
-    const { calls } = this.#init
-    const open = (): Watch<unknown> =>
-      'target' in asked
-        ? calls.watch(asked.target, asked.method, asked.args)
-        : calls.index(asked.type, asked.index).watch(asked.selection, {})
-    this.#watches.set(
-      asked.call,
-      outside(() => new RelayedWatch(open)),
-    )
-  }
-
-  #state({ call, watch, isFresh }: FromWorker & { readonly t: 'state' }): void {
-    const relayed = this.#watches.get(watch)
-    this.#settle(
-      call,
-      outside(async () => (isFresh ? relayed?.fresh() : relayed?.next())),
-    )
-  }
-
-  #inOpenRun({ call, run }: { call: number; run: number }, work: (scope: CallScope) => Promise<void>): void {
+  #inOpenRun(run: number, work: (scope: CallScope) => Promise<void>): Promise<undefined> {
     const scope = this.#init.scope(run)
-    const done = scope?.open === true ? work(scope) : Promise.reject(overText('this.checkpoint'))
-    this.#settle(call, done.then(nothing))
+    return scope?.open === true ? work(scope).then(nothing) : Promise.reject(overText('this.checkpoint'))
   }
 
   #settle(call: number, work: Promise<Uint8Array | undefined>): void {
@@ -203,37 +221,6 @@ export class WorkerRequests {
   async #inScope<T>(run: number | undefined, work: () => Promise<T>): Promise<T> {
     const scope = run === undefined ? undefined : this.#init.scope(run)
     return scope === undefined ? outside(work) : scope.run(work)
-  }
-
-  answer(request: SyncRequest): AnswerTo {
-    try {
-      return { value: this.#valueOf(request) }
-    } catch (error) {
-      return { error: toFrame(error) }
-    }
-  }
-
-  #valueOf(request: SyncRequest): Extract<AnswerTo, { readonly value: unknown }>['value'] {
-    if (request.t === 'status') return this.#init.calls.status(request.target)
-    if (request.t === 'present') {
-      const known = this.#present
-      this.#present = this.#init.present()
-      return known === this.#present ? undefined : own(encodeUser(this.#present, 'present'))
-    }
-    if (request.t === 'workflows') return this.#init.scope(request.run)?.workflows()
-    if (request.t === 'list') return own(encodeUser(this.#init.scope(request.run)?.alarms(), 'list'))
-    const taskQueue = this.#taskQueue(request.run)
-    if (request.t === 'cancel') return taskQueue.workflows.cancel(request.id)
-    if (request.t === 'start')
-      return taskQueue.workflows.start(
-        request.id,
-        request.method,
-        decodeUser(request.args, asReference) as unknown[],
-      )
-    if (request.t === 'deleteSelf') return void taskQueue.deleteSelf()
-    if (request.t === 'unset') return taskQueue.cancel(request.id)
-    const { id, when, method, args } = request
-    return taskQueue.set(id, when, method, decodeUser(args, asReference) as unknown[])
   }
 
   #taskQueue(run: number): TaskQueueView {

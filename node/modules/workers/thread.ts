@@ -7,7 +7,7 @@ import { entryUrl } from '../../entries.ts'
 import type { Isolation } from '../../kernel/type/isolation.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { within } from '../../ports/timing.ts'
-import type { AnswerTo, FromWorker, SyncChannel, SyncRequest, ToWorker, WorkerStart } from './messages.ts'
+import type { AnswerTo, FromWorker, SyncChannel, ToWorker, WorkerRequest, WorkerStart } from './messages.ts'
 import { beatEveryMs, Watchdog } from './watchdog.ts'
 
 /** The first data of the worker side, in a real thread or a simulated one. */
@@ -17,7 +17,7 @@ export interface ThreadInit {
   readonly isolation: Isolation
   readonly start: WorkerSideStart
   readonly hear: (message: FromWorker) => void
-  readonly answer: (syncRequest: SyncRequest) => AnswerTo
+  readonly answer: (syncRequest: WorkerRequest) => AnswerTo
   /** The thread has ended, or hangs. Can be called more than once. */
   readonly lost: (cause: string) => void
 }
