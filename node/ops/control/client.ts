@@ -82,7 +82,7 @@ export class ControlClient {
     route: R,
     body: RequestOf<R>,
     onChange: (change: AnswerOf<R> extends WatchLine<infer Change> ? Change : never) => unknown,
-    signal = new AbortController().signal,
+    signal: AbortSignal = new AbortController().signal,
   ): Promise<void> {
     const whole = new AbortController()
     const heard = (line: unknown): unknown => {
