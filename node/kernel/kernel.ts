@@ -46,7 +46,6 @@ import { Waits } from './call/waits.ts'
 import type { Executor, OpenExecutor } from './execute/executor.ts'
 import { LocalExecutor, type LocalExecutorInit } from './execute/local-executor.ts'
 import { Shapes } from './execute/shapes.ts'
-import type { HostingInit } from './host/hosting.ts'
 import { type Hosting, makeHosting } from './host/hosting.ts'
 import type { KernelParts } from './host/kernel-parts.ts'
 import { MEMBER } from './messages/member-requests.ts'
@@ -111,7 +110,6 @@ export class Kernel {
   readonly culprits: Culprits
   readonly services: Services | undefined
   readonly provided: Provided = { ...NOT_PROVIDED }
-  readonly unhooked = {} as { -readonly [Name in 'reportUse']: HostingInit[Name] }
   readonly #modules: Module[] = []
   readonly #guards = new WeakMap<TypeInfo, readonly Guard[]>()
   readonly #sections: SectionType[] = []
@@ -534,7 +532,6 @@ export class Kernel {
       target: (key, bytes) => ({ ...this.target(typeOfActor(key), nameOfActor(key)), init: bytes }),
       deliver: (call, over, waits) => this.#client.deliver(call, over, waits),
       eraseLetters: (actor, signal) => this.deadLetters.eraseSurely(actor, signal),
-      ...this.unhooked,
       modules: this.#modules,
       guardsOf: this.#guardsOf,
       ranges: this.provided.ranges,

@@ -13,9 +13,6 @@ import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { singleActor } from '../../driver/registry-shapes.ts'
-import type { StepPlaces } from '../../modules/workflows/places.ts'
-import { Revisits } from '../../modules/workflows/revisits.ts'
-import { WorkflowCensus } from '../../modules/workflows/workflow-census.ts'
 import { Debounce, within } from '../../ports/timing.ts'
 import { mark, markOwn } from '../../scheduling/blocked-loop.ts'
 import { Activation } from '../activation/activation.ts'
@@ -76,7 +73,6 @@ export interface HostedModule extends ActorModule {
 
 export class Host {
   readonly standIns: StandIns
-  readonly census: WorkflowCensus
   readonly #init: HostParts
   readonly #residents: Residents
   readonly #activations: ReadonlyMap<ActorKey, Activation>
@@ -86,7 +82,6 @@ export class Host {
   readonly #modules: readonly HostModule[]
   readonly #waker: Waker
   readonly #wakeQueue: WakeQueue
-  readonly #revisits: Revisits
   readonly #passivator: Passivator
   readonly #handOvers: HandOvers
   readonly #checks: ShardChecks
@@ -111,10 +106,8 @@ export class Host {
       deleted: () => this.#compactor.deleted(),
     })
     const init = { ...services, residents }
-    const revisits = new Revisits(init)
-    const compactionWriter = new CompactionWriter(init, (name) => revisits.addActor(name))
+    const compactionWriter = new CompactionWriter(init, (name) => this.#rewritten(name))
     this.#init = init
-    this.#revisits = revisits
     this.#residents = residents
     this.#activations = residents.awake
     this.standIns = new StandIns(init)
@@ -123,11 +116,12 @@ export class Host {
     this.#compactor = new Compactor(init, compactionWriter, uses)
     this.#passivator = new Passivator(init)
     this.#wakeQueue = new WakeQueue(init, this.#passivator)
-    this.#waker = new Waker(init, revisits, uses, this.#wakeQueue)
+    this.#waker = new Waker(init, uses, this.#wakeQueue, (read) => {
+      for (const module of this.#modules) module.inherited?.(read)
+    })
     this.#handOvers = new HandOvers(init)
     this.#checks = new ShardChecks(init)
     this.#threads = new BusyThreads(init)
-    this.census = new WorkflowCensus(init)
     this.#modules = modules.flatMap((module) => module.host?.(init, this) ?? [])
     this.#scan = new Debounce(init.clock, SCAN_DELAY_MS, () => this.#lookThrough())
     this.#scan.ask()
@@ -146,14 +140,11 @@ export class Host {
     return Math.max(0, livingIn(this.#residents.running()) - this.#activations.size)
   }
 
-  get places(): StepPlaces {
-    return this.#init.taskQueue.places
-  }
-
   /** No actor here is due before this time of the wall clock. */
   get nextAlarmAt(): number {
     if (this.#wakeQueue.hasWaiting) return this.#init.clock.wall()
-    return Math.min(this.#init.wakeUps.next, this.#waker.next, this.#init.taskQueue.places.next)
+    const ofModules = this.#modules.map(({ wakesAt = Infinity }) => wakesAt)
+    return Math.min(this.#init.wakeUps.next, this.#waker.next, ...ofModules)
   }
 
   /** Resolves when all changes so far are written, also those that were deferred. With `type`, only those of its actors. */
@@ -197,7 +188,7 @@ export class Host {
   stopTaskQueues(): void {
     this.#wakeQueue.stop()
     this.#init.wakeUps.stop()
-    this.#waker.stop()
+    this.#stopWaking()
     for (const { live } of this.#activations.values()) live?.taskQueue.stop()
   }
 
@@ -295,7 +286,7 @@ export class Host {
     if (this.openShard(key, shard.epoch) === undefined) throw new MeshUnavailableError(`${key} is moving`)
     const activation = this.#residents.activationOf(resident)
     const conversion = await activation.convert(isSkippedIfUnfit)
-    if (conversion === 'converted') this.#revisits.addActor(resident)
+    if (conversion === 'converted') this.#rewritten(resident)
     // Or a pass would count the state once as one without a notice, and once by that.
     if (typeof conversion === 'object') await this.#init.reports.noticed
     return { conversion, bytes: activation.log.now?.bytes ?? 0 }
@@ -478,7 +469,7 @@ export class Host {
       this.#isClosing = true
       this.#compactor.stop()
       for (const module of this.#modules) module.close?.()
-      this.#waker.stop()
+      this.#stopWaking()
       this.standIns.stop({ kind: 'retry', why: 'its host is closing' })
       await Promise.all([this.#init.poisonChecks.close(), close([...this.#activations.values()])])
     }
@@ -513,19 +504,26 @@ export class Host {
     for (const module of this.#modules) module.stop?.()
     this.#checks.stop()
     this.#threads.stop()
-    this.census.stop()
     this.#init.poisonChecks.stop()
-    this.#init.taskQueue.places.stop()
     this.#init.taskQueue.sleepers.stop()
     this.#wakeQueue.stop()
     this.#init.wakeUps.stop()
-    this.#waker.stop()
+    this.#stopWaking()
     this.#init.journals.stop()
     const answer: Answer = { kind: 'retry', why: 'its host lost its journals' }
     this.#residents.stop(answer, error)
     this.standIns.stop(answer)
     this.#init.observers.hostingChanged()
     this.#early.reroute((_frame, reply) => reply(answer))
+  }
+
+  #stopWaking(): void {
+    this.#waker.stop()
+    for (const module of this.#modules) module.stopWaking?.()
+  }
+
+  #rewritten(resident: Pick<Resident, 'key' | 'newest' | 'shard'>): void {
+    for (const module of this.#modules) module.rewritten?.(resident)
   }
 
   /** The calls of the actor, and those of its stand-ins. */
@@ -585,7 +583,6 @@ export class Host {
     mark()
     this.#seen.forget(registry)
     this.#residents.follow()
-    this.places.follow(new Set(registry.boots.keys().filter((boot) => standingOf(registry, boot) === 'live')))
     for (const shard of registry.shards.values())
       if (shard.owner === this.#init.boot && shard.status.kind === 'moving') void this.#handOvers.add(shard)
     if (this.#wasPaused && !registry.isPaused) {

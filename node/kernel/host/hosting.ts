@@ -2,8 +2,6 @@
 // of this and makes a new one.
 
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
-import type { ReportUse } from '../../modules/workflows/limit-reports.ts'
-import { StepPlaces } from '../../modules/workflows/places.ts'
 import { type RuntimeLogger, reportSend, whatFollows } from '../../ports/runtime-events.ts'
 import { Backlog } from '../activation/backlog.ts'
 import { isOver } from '../activation/callers.ts'
@@ -55,7 +53,6 @@ export interface HostingInit
   readonly reachable: Reachable
   readonly modules: readonly HostedModule[]
   readonly culprits: Culprits
-  readonly reportUse: ReportUse
 }
 
 export interface Hosting {
@@ -152,18 +149,11 @@ export function makeHosting(init: HostingInit): Hosting {
 }
 
 function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServices {
-  const { mesh, clock, logger, events, reportUse } = init
+  const { mesh, clock, logger, events } = init
   return {
     ...init,
     generation: () => mesh.registry?.lostOrdinals.length ?? 0,
     wakeAt: (actor, at) => wakeUps.set(actor, at),
-    places: new StepPlaces({
-      clock,
-      boot: mesh.boot,
-      report: reportUse,
-      salt: () => firstMeshId(init),
-      mostBytes: init.limits.actorBytes / 2,
-    }),
     sleepers: new Sleepers(clock, (actor) => wakeUps.set(actor, 0)),
     hasCrashed: (actor) => mesh.registry?.shards.of(actor)?.crashes !== undefined,
     isDiskFull: () => mesh.quota.isFull,

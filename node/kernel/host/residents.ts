@@ -103,7 +103,7 @@ export class Residents {
   }
 
   /** The names in memory that have work in a section of their task queues. */
-  *withWorkflows(): Generator<ActorKey> {
+  *withSections(): Generator<ActorKey> {
     for (const { awake, passive } of this.#tenures.values()) {
       for (const [key, { log }] of awake) if (log.now?.taskQueue.sections.size) yield key
       for (const [key, { hasWaitingWork }] of passive) if (hasWaitingWork) yield key

@@ -9,11 +9,11 @@
 
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, parseActorKey } from '../../../mesh/ids.ts'
-import type { Revisits } from '../../modules/workflows/revisits.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import type { Listing, Uses } from '../storage/compaction/uses.ts'
 import { type Due, dueOf, type Extent } from '../storage/inventory/cold-segment-inventory.ts'
 import { WakeUps } from '../task-queue/alarm-clock.ts'
+import type { ReadDue } from './host-module.ts'
 import type { HostParts, Resident } from './residents.ts'
 import type { WakeQueue } from './wake-queue.ts'
 
@@ -38,7 +38,7 @@ interface Cursor {
 
 export class Waker {
   readonly #init: HostParts
-  readonly #revisits: Revisits
+  readonly #inherited: (read: ReadDue) => void
   readonly #uses: Uses
   readonly #queue: WakeQueue
   readonly #cursors = new Map<LogKey, Cursor>()
@@ -48,10 +48,10 @@ export class Waker {
   #isSettling = false
   #stopped = false
 
-  constructor(init: HostParts, revisits: Revisits, uses: Uses, queue: WakeQueue) {
+  constructor(init: HostParts, uses: Uses, queue: WakeQueue, inherited: (read: ReadDue) => void) {
     this.#queue = queue
     this.#uses = uses
-    this.#revisits = revisits
+    this.#inherited = inherited
     this.#init = init
     this.#times = new WakeUps(
       init.clock,
@@ -62,7 +62,7 @@ export class Waker {
 
   /** No actor in a segment is due before this time of the wall clock. */
   get next(): number {
-    return this.#revisits.isBusy || this.#cursors.values().some(({ isWaking }) => isWaking)
+    return this.#cursors.values().some(({ isWaking }) => isWaking)
       ? this.#init.clock.wall()
       : this.#times.next
   }
@@ -88,7 +88,7 @@ export class Waker {
     if (at <= this.#init.clock.wall()) void this.#wake(cursor, false)
     else this.#times.set(journal, at === NEVER ? undefined : at)
     if (listing.inherited > 0 && segments.some(({ survey }) => survey !== 'plain'))
-      this.#revisits.addSegment(async (...page) =>
+      this.#inherited(async (...page) =>
         this.#isCurrent(cursor) ? this.#init.reader.due(extent, ...page) : [],
       )
   }
@@ -105,7 +105,6 @@ export class Waker {
   startOver(): void {
     for (const journal of this.#cursors.keys()) this.#times.set(journal, undefined)
     this.#cursors.clear()
-    this.#revisits.resume()
   }
 
   resume(): void {
@@ -116,7 +115,6 @@ export class Waker {
     this.#stopped = true
     this.#cursors.clear()
     this.#times.stop()
-    this.#revisits.stop()
   }
 
   /** Then its alarms are among the host's own. */
@@ -165,7 +163,7 @@ export class Waker {
     return failed.size === 0
   }
 
-  /** Omits entries that are never due, which are listed only for revisits.ts. */
+  /** Omits entries that are never due, which are listed only for `HostModule.inherited`. */
   async #linesAfter({ extent }: Cursor, after: Due): Promise<readonly Due[]> {
     return (await this.#init.reader.due(extent, after, AT_A_TIME)).filter(([at]) => at !== NEVER)
   }

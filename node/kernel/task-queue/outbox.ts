@@ -114,7 +114,7 @@ export class Outbox {
   }
 
   /** Defined if each line only waits: for a retry, or for a target that does not answer. */
-  get waiting(): Omit<SleepNote, 'places'> | undefined {
+  get waiting(): Omit<SleepNote, 'claims'> | undefined {
     if (this.#answered.length > 0) return undefined
     const stalledAt = this.#init.services.clock.now() - STALLED_MS
     const waiting = { dueAt: Infinity, sends: 0, stalled: [] as ActorKey[] }

@@ -2,7 +2,6 @@
 
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { StepPlaces } from '../../modules/workflows/places.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { AlarmFailed, SendFailed } from '../../ports/runtime-events.ts'
 import type { Delivered } from '../call/client.ts'
@@ -30,7 +29,6 @@ export interface TaskQueueServices {
   readonly workflows: ProvidedWorkflows
   /** [letters-go-with-actor]. Rejects only if the signal is aborted. */
   readonly eraseLetters: (actor: ActorKey, signal: AbortSignal) => Promise<void>
-  readonly places: StepPlaces
   readonly sleepers: Sleepers
   /** The actor's shard has lost a host, and has not run steadily since. */
   readonly hasCrashed: (actor: ActorKey) => boolean

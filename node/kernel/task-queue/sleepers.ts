@@ -11,7 +11,6 @@
 // - [probes-are-paced] A host makes at most ten probes a second, however many senders and targets wait.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { Place } from '../../modules/workflows/places.ts'
 import type { Clock } from '../../ports/ports.ts'
 
 /** The pause after a probe. It grows by a millisecond for each send that the actor has to load. */
@@ -23,20 +22,28 @@ const MOST_LINES = 8
 /** Notes that only save replays. A megabyte or two of them. */
 const MOST_REPLAYED = 10_000
 
-/** That there is one also says that this boot has run all workflows of the actor up to their waits. */
+/** A position in a queue of a module, such as that for the slots of a step limit. It stays there while its actor sleeps. */
+export interface Claim {
+  /** No object waits for the claim any more, so the queue has to call `wake` when it is granted. */
+  park(wake: () => void): void
+  /** Gives the claim up. */
+  free(): void
+}
+
+/** A `SleepNote` exists only after this boot has run the actor's stored work up to its waits. */
 export interface SleepNote {
-  /** When it has work that waits for neither a slot nor a target, in wall-clock milliseconds. */
+  /** When it has work that waits for neither a claim nor a target, in wall-clock milliseconds. */
   readonly dueAt: number
-  readonly places: readonly Place[]
+  readonly claims: readonly Claim[]
   /** The number of its sends. */
   readonly sends: number
   /** The targets that have not answered. */
   readonly stalled: readonly ActorKey[]
-  /** It has alarms or workflows that only another release can run, and `dueAt` leaves those out [undeclared-work-waits]. */
+  /** It has alarms or other work that only another release can run, and `dueAt` leaves those out [undeclared-work-waits]. */
   readonly hasHeld?: boolean
 }
 
-const REPLAYED: SleepNote = { dueAt: 0, places: [], sends: 0, stalled: [] }
+const REPLAYED: SleepNote = { dueAt: 0, claims: [], sends: 0, stalled: [] }
 
 export class Sleepers {
   readonly #clock: Clock
@@ -68,17 +75,17 @@ export class Sleepers {
     return this.#notes.get(actor)?.hasHeld === true
   }
 
-  add(actor: ActorKey, { dueAt, places, sends, stalled, hasHeld = false }: SleepNote): void {
-    if (places.length + sends === 0 && !hasHeld) {
+  add(actor: ActorKey, { dueAt, claims, sends, stalled, hasHeld = false }: SleepNote): void {
+    if (claims.length + sends === 0 && !hasHeld) {
       const [oldest] = this.#replayed.add(actor)
       if (this.#replayed.size > MOST_REPLAYED) this.#replayed.delete(oldest!)
       return
     }
-    const note = { dueAt, places, sends, stalled: stalled.slice(0, MOST_LINES), hasHeld }
+    const note = { dueAt, claims, sends, stalled: stalled.slice(0, MOST_LINES), hasHeld }
     this.#notes.set(actor, note)
     this.#sends += sends
     const wake = (): void => this.#wake(actor)
-    for (const place of places) place.park(wake)
+    for (const claim of claims) claim.park(wake)
     for (const target of note.stalled) {
       if (!this.#lines.has(target)) this.#putLast(target, new Set())
       this.#lines.get(target)!.senders.add(actor)
@@ -86,7 +93,7 @@ export class Sleepers {
     }
   }
 
-  /** For the actor's next object, which has to attend or free the places. */
+  /** For the actor's next object, which has to attend or free the claims. */
   take(actor: ActorKey): SleepNote | undefined {
     const note = this.#notes.get(actor)
     if (note === undefined) return this.#replayed.delete(actor) ? REPLAYED : undefined
@@ -153,7 +160,7 @@ export class Sleepers {
   }
 
   #forget(actor: ActorKey): void {
-    for (const place of this.take(actor)?.places ?? []) place.free()
+    for (const claim of this.take(actor)?.claims ?? []) claim.free()
   }
 
   #leaveLines(actor: ActorKey, { stalled }: SleepNote): void {

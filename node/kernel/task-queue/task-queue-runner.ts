@@ -61,7 +61,7 @@ export interface TaskCompanion {
   /** Something may be due. */
   ring?(): void
   /** The actor falls asleep. Returns what the host has to remember for the next object, which gets that in `inherit`. */
-  bequeath?(): Pick<SleepNote, 'dueAt' | 'places'>
+  bequeath?(): Pick<SleepNote, 'dueAt' | 'claims'>
   inherit?(note: SleepNote): void
   /** The object leaves, ends or is discarded, and begins no more work. `isLost`: its thread is gone. */
   stop?(isLost: boolean): void
@@ -189,10 +189,10 @@ export class TaskQueueRunner {
     if (isAtWork && (hasHeld || !log.taskQueue.hasOnlyAlarms) && this.isQuiet(true)) {
       const { dueAt: sendsAt = Infinity, sends = 0, stalled = [] } = this.#waitingSends ?? {}
       const notes = companions.flatMap((companion) => companion.bequeath?.() ?? [])
-      const places = notes.flatMap((note) => note.places)
+      const claims = notes.flatMap((note) => note.claims)
       const alarmAt = hasHeld ? this.#alarms?.dueAt : log.taskQueue.first()?.at
       const dueAt = Math.min(sendsAt, alarmAt ?? Infinity, ...notes.map((note) => note.dueAt))
-      this.#services.sleepers.add(entry.key, { dueAt, places, sends, stalled, hasHeld })
+      this.#services.sleepers.add(entry.key, { dueAt, claims, sends, stalled, hasHeld })
     }
     this.stop()
   }

@@ -17,7 +17,7 @@ import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { type RunSpan, tracing } from '../../ports/tracing.ts'
 import { type FlowRequest, FlowScope } from './flow-requests.ts'
 import { blamedFor, invoke, NOTED } from './invoke.ts'
-import type { Place } from './places.ts'
+import type { Slot } from './slots.ts'
 import type { StepEntry, WorkflowHead } from './workflow-table.ts'
 
 /** The time of a step without a `timeoutMs`. Longer than a model takes for an answer. */
@@ -46,7 +46,7 @@ export const isMistake = ({ error, isMistake }: Extract<Ending, { readonly error
 export class Attempt {
   readonly #parts: CompanionParts
   readonly #wake: () => void
-  readonly #place: Place | undefined
+  readonly #slot: Slot | undefined
   readonly #cancellation = new Cancellation()
   readonly #updated: () => void
   #timer: { cancel(): void } | undefined
@@ -66,8 +66,8 @@ export class Attempt {
   hasUpdates = false
   isAborted = false
 
-  constructor(parts: CompanionParts, wake: () => void, updated: () => void, place: Place | undefined) {
-    this.#place = place
+  constructor(parts: CompanionParts, wake: () => void, updated: () => void, slot: Slot | undefined) {
+    this.#slot = slot
     this.#parts = parts
     this.#wake = wake
     this.#updated = updated
@@ -127,7 +127,7 @@ export class Attempt {
     }
     this.#timer = services.clock.setTimer(limitMs, look)
     this.isAtWork = true
-    this.#place?.begun()
+    this.#slot?.begun()
     const outcome = await invoke(
       this.#parts,
       { kind: 'stateless', method, blamed: blamedFor(head), closure, args },
@@ -143,7 +143,7 @@ export class Attempt {
         span: this.#span,
         supervisor: new FlowScope('step', (request) => this.#hear(request)),
       },
-    ).finally(() => this.#place?.free())
+    ).finally(() => this.#slot?.free())
     this.#stopWaiting()
     if (this.#isOver) return
     if (isLate) return timeOut()
@@ -183,8 +183,8 @@ export class Attempt {
   /** Discards the attempt's updates, and its outcome unless that has arrived. */
   abort(): void {
     this.#close('INTERRUPTED')
-    if (this.isAtWork) this.#place?.freeWithin(OVERTIME_MS)
-    else this.#place?.free()
+    if (this.isAtWork) this.#slot?.freeWithin(OVERTIME_MS)
+    else this.#slot?.free()
     this.isAborted = true
     this.hasUpdates = false
     this.#cancellation.cancel()

@@ -1,22 +1,47 @@
-// The actor that grants the slots ("places") of step limits. It keeps only counts per host; the steps wait there
-// (places.ts).
+// The actor that grants the slots of step limits. It keeps only counts per host; the steps wait there
+// (slots.ts).
 //
-// - [slots-never-leak] A place belongs to a boot, and is free once the registry has that as dead. Each report replaces
-//   the last one. So neither a crash nor a lost answer leaks a place.
+// - [slots-never-leak] A slot belongs to a boot, and is free once the registry has that as dead. Each report replaces
+//   the last one. So neither a crash nor a lost answer leaks a slot.
 // - [rate-counts-from-grant] A start counts from its grant until a whole period after its host has reported it. So
 //   delays in between cannot bring too many starts into one period.
-// - [slots-dealt-fairly] Free places are dealt out among the hosts that wait, beginning with the one that has waited
+// - [slots-dealt-fairly] Free slots are dealt out among the hosts that wait, beginning with the one that has waited
 //   longest.
-// - [freed-slot-is-announced] A host that has a share of the free places gets a hint. For those that only time frees, the
+// - [freed-slot-is-announced] A host that has a share of the free slots gets a hint. For those that only time frees, the
 //   last host that has reported asks again. If it waits no more, all others get a hint.
 
+import { flag, text } from '../../../checkpoint/shapes.ts'
 import type { BootId } from '../../../mesh/ids.ts'
 import { Actor, type ActorClass } from '../../api/actor.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import type { StepLimit } from '../../api/workflow-types.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
 import { BUILT_IN, LIMITS_TYPE } from '../../kernel/type/reserved.ts'
 import type { Clock } from '../../ports/ports.ts'
-import type { LimitGrant, LimitUse } from './limit-reports.ts'
+
+/** The steps of one host under one limit. */
+export interface LimitUse {
+  /** Counted only as far as one grant could serve them, plus one. */
+  readonly waiting: number
+  /** Those that have a slot… */
+  readonly holding: number
+  /** …and those of them whose functions have not begun. */
+  readonly starting: number
+}
+
+export interface LimitGrant {
+  /** How many of the waiting steps get a slot. */
+  readonly slots: number
+  /** There are no further slots for at least this long. */
+  readonly fullForMs: number
+}
+
+export type ReportUse = (limit: StepLimit, host: BootId, use: LimitUse) => Promise<LimitGrant>
+
+/** The limiter's hint to a host that it should report again. It names the limit by its digest. */
+export const SLOT = requestType('slot', text(64), flag)
+/** Nothing depends on its answer. */
+export const HINT_MS = 1000
 
 /** Each new account looks at this many others, so unused ones go faster than they come. */
 const SWEPT = 2
@@ -81,22 +106,22 @@ export const limiterOn = (
       const uses = [...hosts.values()]
       const toRun = (limit.concurrency ?? Infinity) - sum(uses.map(({ holding }) => holding))
       const toStart = most - sum(starts.map(({ count }) => count)) - sum(uses.map(({ starting }) => starting))
-      const places = shareOf(host, account, Math.min(toRun, toStart))
-      if (places > 0) {
+      const slots = shareOf(host, account, Math.min(toRun, toStart))
+      if (slots > 0) {
         hosts.delete(host) // [slots-dealt-fairly]
         hosts.set(host, {
-          waiting: use.waiting - places,
-          holding: use.holding + places,
-          starting: use.starting + places,
+          waiting: use.waiting - slots,
+          holding: use.holding + slots,
+          starting: use.starting + slots,
         })
       }
-      const left = Math.min(toRun, toStart) - places
-      const leavesTimer = toRun > places && toStart <= places && use.waiting === places
+      const left = Math.min(toRun, toStart) - slots
+      const leavesTimer = toRun > slots && toStart <= slots && use.waiting === slots
       for (const [other, { waiting }] of hosts)
         if (other !== host && waiting > 0 && (leavesTimer || shareOf(other, account, left) > 0))
           hint(other, limit.name) // [freed-slot-is-announced]
       if (hosts.size + starts.length === 0) this.state.accounts.delete(limit.name)
-      return { places, fullForMs: toStart > places ? 0 : (starts[0]?.until ?? until) - now }
+      return { slots, fullForMs: toStart > slots ? 0 : (starts[0]?.until ?? until) - now }
     }
 
     /** An app may have a name for each customer, so a new account removes some that are not in use. */

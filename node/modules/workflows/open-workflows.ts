@@ -1,7 +1,7 @@
 // Lists the open workflows of the whole mesh, from any peer: it asks each owner (workflows/workflow-census.ts), and merges.
 
 import { inspect } from 'node:util'
-import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import { decode } from '../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
@@ -33,7 +33,6 @@ export class OpenWorkflows {
 
   constructor(parts: KernelParts) {
     this.#parts = parts
-    parts.mesh.answer(WORKFLOWS, async (wanted) => encode(await parts.hosting().host.census.answer(wanted)))
   }
 
   async page(query: WorkflowQuery = {}): Promise<WorkflowPage> {

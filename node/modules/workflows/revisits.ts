@@ -4,6 +4,7 @@
 
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'
+import type { ReadDue } from '../../kernel/host/host-module.ts'
 import type { HostParts, Resident } from '../../kernel/host/residents.ts'
 import type { Due } from '../../kernel/storage/inventory/cold-segment-inventory.ts'
 import { sleep, within } from '../../ports/timing.ts'
@@ -41,11 +42,7 @@ export class Revisits {
     if (needsRevisit(name)) this.#add(() => this.#start(name.key, () => true))
   }
 
-  /** `read` pages through the segment's inventory by due time, and returns nothing once the segment is gone. */
-  addSegment(
-    read: (after: Due, limit: number) => Promise<readonly Due[]>,
-    after: Due = [NEVER, parseActorKey('')],
-  ): void {
+  addSegment(read: ReadDue, after: Due = [NEVER, parseActorKey('')]): void {
     this.#add(async () => {
       const lines = await read(after, PAGE)
       for (const [, key] of lines) this.#add(() => this.#start(key, needsRevisit))

@@ -63,7 +63,6 @@ import { Branches, type FlowBranch, type Fork } from './branches.ts'
 import { Fit, UNDEFINED, workflowFor } from './fit.ts'
 import { type BranchId, type FlowRequest, FlowScope, type NameRequest } from './flow-requests.ts'
 import { beginPoisonCheck, blamedFor, type Change, checked, invoke, NOTED } from './invoke.ts'
-import type { Place } from './places.ts'
 import {
   cannotLose,
   foreignPromise,
@@ -76,6 +75,7 @@ import {
   tooManyNames,
   winnerIsGone,
 } from './run-errors.ts'
+import type { Slot, StepSlots } from './slots.ts'
 import { begunAmong, failedAfter, reopened } from './workflow-retry.ts'
 import type { Setback, StepEnd, StepEntry, WorkflowEntry, WorkflowHead } from './workflow-table.ts'
 import { headIn, MAX_NAMES, MAX_RESULT_BYTES, storeHead, storeSteps, workflowsIn } from './workflow-table.ts'
@@ -99,7 +99,7 @@ interface Open extends PromiseWithResolvers<Uint8Array> {
   attempt?: Attempt | undefined
   lastAttempt?: Attempt | undefined
   /** Its claim under a limit, until an attempt takes that over. */
-  place?: Place | undefined
+  slot?: Slot | undefined
   /** An `until` has found nothing in the current state. */
   hasLooked?: boolean
 }
@@ -108,12 +108,13 @@ export class WorkflowRun {
   /** Attempts whose outcome is not recorded yet. */
   readonly attempts = new Set<Attempt>()
   readonly #parts: CompanionParts
+  readonly #stepSlots: StepSlots
   readonly #steps: WorkflowEntry['steps']
   readonly #mayBeginSteps: () => boolean
   readonly #updated: () => void
   readonly #fit: Fit
   /** The claims of an earlier run, until the first turn has given them to their steps. */
-  #inherited: readonly Place[]
+  #inherited: readonly Slot[]
   #isUnfit = false
   readonly #open = new Set<Open>()
   /** Attempts that have failed while their functions went on. */
@@ -151,13 +152,15 @@ export class WorkflowRun {
 
   constructor(
     parts: CompanionParts,
+    stepSlots: StepSlots,
     { head, steps }: WorkflowEntry,
     mayBeginSteps: () => boolean,
     updated: () => void,
-    inherited: readonly Place[],
+    inherited: readonly Slot[],
   ) {
     this.#inherited = inherited
     this.#parts = parts
+    this.#stepSlots = stepSlots
     this.#head = head
     this.#steps = steps
     this.#fit = new Fit(steps)
@@ -187,10 +190,10 @@ export class WorkflowRun {
   }
 
   /** Gives up its claims, so that they keep their positions when this run stops. */
-  takePlaces(): readonly Place[] {
-    const places = [...this.#open].flatMap(({ place }) => place ?? [])
-    for (const open of this.#open) open.place = undefined
-    return places
+  takeSlots(): readonly Slot[] {
+    const slots = [...this.#open].flatMap(({ slot }) => slot ?? [])
+    for (const open of this.#open) open.slot = undefined
+    return slots
   }
 
   /** When it needs its next turn, if nothing else happens. */
@@ -198,7 +201,7 @@ export class WorkflowRun {
     if (this.#phase !== 'waiting' || !this.#mayBeginSteps()) return Infinity
     return Math.min(
       ...this.#wanted()
-        .filter((open) => !this.#isCancelled(open) && open.place === undefined)
+        .filter((open) => !this.#isCancelled(open) && open.slot === undefined)
         .map((open) => this.#stored(open)?.dueAt ?? Infinity),
     )
   }
@@ -288,7 +291,7 @@ export class WorkflowRun {
     this.#life.cancel()
     for (const attempt of [...this.attempts, ...this.#overdue]) attempt.abort()
     this.attempts.clear()
-    for (const { place } of this.#open) place?.free()
+    for (const { slot } of this.#open) slot?.free()
     this.#freeInherited()
     this.#open.clear()
     this.#endPoisonCheck?.(isLost)
@@ -525,7 +528,7 @@ export class WorkflowRun {
       const end = outcomeOf(first)
       if (end === undefined) break
       this.#open.delete(first)
-      first.place?.free()
+      first.slot?.free()
       if (this.#hasFailed) continue // [bug-is-no-outcome]
       this.#give(first, end)
       await this.#letCodeRun()
@@ -765,12 +768,8 @@ export class WorkflowRun {
   #hasPlace(open: Open): boolean {
     if (open.request.kind !== 'step' || open.request.limit === undefined) return true
     if (this.#stored(open)?.dueAt === undefined) this.#put(open, { dueAt: this.#now })
-    if (open.place !== undefined) return open.place.isGranted
-    const claimed = this.#parts.services.taskQueue.places.claim(
-      open.request.limit,
-      this.#head.key,
-      open.request.name,
-    )
+    if (open.slot !== undefined) return open.slot.isGranted
+    const claimed = this.#stepSlots.claim(open.request.limit, this.#head.key, open.request.name)
     if (typeof claimed === 'number')
       this.#put(open, { dueAt: this.#now + claimed }) // [bounded-slot-queues]
     else this.#attend(open, claimed)
@@ -779,35 +778,35 @@ export class WorkflowRun {
 
   #inherit(open: Open): void {
     const { request } = open
-    const place = this.#inherited.find(({ step }) => step === request.name)
-    if (request.kind !== 'step' || !request.limit || !place?.isClaimOn(request.limit)) return
-    this.#inherited = this.#inherited.filter((other) => other !== place)
-    this.#attend(open, place)
+    const slot = this.#inherited.find(({ step }) => step === request.name)
+    if (request.kind !== 'step' || !request.limit || !slot?.isClaimOn(request.limit)) return
+    this.#inherited = this.#inherited.filter((other) => other !== slot)
+    this.#attend(open, slot)
   }
 
-  #attend(open: Open, place: Place): void {
-    open.place = place
-    place.attend(() => this.wake())
+  #attend(open: Open, slot: Slot): void {
+    open.slot = slot
+    slot.attend(() => this.wake())
   }
 
   #freeInherited(): void {
-    for (const place of this.#inherited) place.free()
+    for (const slot of this.#inherited) slot.free()
     this.#inherited = []
   }
 
-  /** A step that has got its place and may not begin, as on a peer that leaves, must not hold up others. */
+  /** A step that has got its slot and may not begin, as on a peer that leaves, must not hold up others. */
   #freeUnusedPlaces(): void {
     for (const open of this.#open) {
-      if (open.place?.isGranted !== true) continue
-      open.place.free()
-      open.place = undefined
+      if (open.slot?.isGranted !== true) continue
+      open.slot.free()
+      open.slot = undefined
     }
   }
 
   #attempt(open: Open): void {
     const { closure, ms } = open.request
-    open.attempt = new Attempt(this.#parts, () => this.wake(), this.#updated, open.place)
-    open.place = undefined
+    open.attempt = new Attempt(this.#parts, () => this.wake(), this.#updated, open.slot)
+    open.slot = undefined
     this.attempts.add(open.attempt)
     const isLast = (): boolean => this.#isCancelled(open) || this.#hasFailed || !this.#hasAttemptsLeft(open)
     open.attempt.run(this.#head, this.#stored(open)!, closure, ms, isLast).catch(() => {}) // The next object repeats it.

@@ -12,8 +12,8 @@ import type { SleepNote } from '../../kernel/task-queue/sleepers.ts'
 import { changesSectionsVisibly } from '../../kernel/task-queue/task-queue-runner.ts'
 import { pollUntil } from '../../ports/timing.ts'
 import type { Attempt } from './attempt.ts'
-import type { Place } from './places.ts'
 import { WorkflowRun } from './run.ts'
+import { Slot, type StepSlots } from './slots.ts'
 import { UpdateWriter } from './update-writer.ts'
 import type { WorkflowEntry } from './workflow-table.ts'
 import { workflowsIn } from './workflow-table.ts'
@@ -26,23 +26,23 @@ const RUN_BYTES = 10_000
 /** A workflow without a run. */
 interface Dormant extends WorkflowEntry {
   readonly dueAt: number
-  readonly places: readonly Place[]
+  readonly slots: readonly Slot[]
 }
 
 const openIn = ({ steps }: WorkflowEntry) => [...steps.values()].filter(({ end }) => end === undefined)
 
-/** The end of its first wait for anything but these places. */
-const dueAtOf = (workflow: WorkflowEntry, places: readonly Place[]): number => {
-  const claiming = new Set(places.map(({ step }) => step))
+/** The end of its first wait for anything but these slots. */
+const dueAtOf = (workflow: WorkflowEntry, slots: readonly Slot[]): number => {
+  const claiming = new Set(slots.map(({ step }) => step))
   return Math.min(
     ...openIn(workflow).map(({ name, dueAt = Infinity }) => (claiming.has(name) ? Infinity : dueAt)),
   )
 }
 
 /** [waiting-workflow-stays-dormant] */
-function onlyWaits(workflow: WorkflowEntry, places: readonly Place[]): boolean {
+function onlyWaits(workflow: WorkflowEntry, slots: readonly Slot[]): boolean {
   const waits = openIn(workflow).filter(({ kind }) => kind !== 'race')
-  if (waits.length === 0 || workflow.head.isCancelled || places.some(({ isWaiting }) => !isWaiting))
+  if (waits.length === 0 || workflow.head.isCancelled || slots.some(({ isWaiting }) => !isWaiting))
     return false
   return waits.every(({ kind, dueAt }) => kind !== 'until' && dueAt !== undefined)
 }
@@ -50,6 +50,7 @@ function onlyWaits(workflow: WorkflowEntry, places: readonly Place[]): boolean {
 export class WorkflowRuns implements Companion {
   readonly #updates: UpdateWriter
   readonly #parts: CompanionParts
+  readonly #stepSlots: StepSlots
   readonly #runs = new Map<string, WorkflowRun>()
   readonly #dormant = new Map<string, Dormant>()
   /** The keys of the workflows from before this object. */
@@ -58,7 +59,8 @@ export class WorkflowRuns implements Companion {
   #isHeld = false
   #isMoving = false
 
-  constructor(parts: CompanionParts) {
+  constructor(parts: CompanionParts, stepSlots: StepSlots) {
+    this.#stepSlots = stepSlots
     this.#parts = parts
     this.#updates = new UpdateWriter(parts, () => this.running)
     const resumed = parts.cameWithObject ? workflowsIn(parts.log.taskQueue).heads : []
@@ -97,17 +99,20 @@ export class WorkflowRuns implements Companion {
 
   /** Takes over from the object that has passivated. */
   inherit(note: SleepNote): void {
-    const claims = Map.groupBy(note.places, ({ workflow }) => workflow)
+    const claims = Map.groupBy(
+      note.claims.filter((claim) => claim instanceof Slot),
+      ({ workflow }) => workflow,
+    )
     for (const workflow of workflowsIn(this.#parts.log.taskQueue).all()) {
       const { id, key, failure } = workflow.head
       if (failure !== undefined) continue
-      const places = claims.get(key) ?? []
+      const slots = claims.get(key) ?? []
       claims.delete(key)
-      this.#makeDormant(workflow, places)
+      this.#makeDormant(workflow, slots)
       // Only a run shows which workflows are held. A dormant one would count as due.
-      if (note.hasHeld || !onlyWaits(workflow, places)) this.#rouse(id)
+      if (note.hasHeld || !onlyWaits(workflow, slots)) this.#rouse(id)
     }
-    for (const place of [...claims.values()].flat()) place.free()
+    for (const slot of [...claims.values()].flat()) slot.free()
   }
 
   /** Ends the runs that only wait, because memory is short and their actor cannot leave it. */
@@ -116,29 +121,29 @@ export class WorkflowRuns implements Companion {
       const workflow = workflowsIn(this.#parts.log.taskQueue).get(id)
       if (!workflow || !run.isQuiet || run.isHeld || run.hasOverdue || !onlyWaits(workflow, [])) continue
       this.#runs.delete(id)
-      this.#makeDormant(workflow, run.takePlaces())
+      this.#makeDormant(workflow, run.takeSlots())
       run.stop()
     }
   }
 
-  #makeDormant(workflow: WorkflowEntry, places: readonly Place[]): void {
+  #makeDormant(workflow: WorkflowEntry, slots: readonly Slot[]): void {
     const { id } = workflow.head
-    this.#dormant.set(id, { ...workflow, places, dueAt: dueAtOf(workflow, places) })
-    for (const place of places) place.park(() => this.#rouse(id))
+    this.#dormant.set(id, { ...workflow, slots, dueAt: dueAtOf(workflow, slots) })
+    for (const slot of slots) slot.park(() => this.#rouse(id))
   }
 
   /** Gives up all claims, for the time in which the actor sleeps. */
-  bequeath(): Pick<SleepNote, 'dueAt' | 'places'> {
+  bequeath(): Pick<SleepNote, 'dueAt' | 'claims'> {
     const open = workflowsIn(this.#parts.log.taskQueue)
       .all()
       .filter(({ head }) => head.failure === undefined && !this.#runs.get(head.id)?.isHeld)
-    const places = open.map(
-      ({ head: { id } }) => this.#runs.get(id)?.takePlaces() ?? this.#dormant.get(id)?.places ?? [],
+    const slots = open.map(
+      ({ head: { id } }) => this.#runs.get(id)?.takeSlots() ?? this.#dormant.get(id)?.slots ?? [],
     )
     this.#dormant.clear()
     return {
-      places: places.flat(),
-      dueAt: Math.min(...open.map((workflow, n) => dueAtOf(workflow, places[n]!))),
+      claims: slots.flat(),
+      dueAt: Math.min(...open.map((workflow, n) => dueAtOf(workflow, slots[n]!))),
     }
   }
 
@@ -154,9 +159,9 @@ export class WorkflowRuns implements Companion {
   #follow(): void {
     const { log, taskQueue } = this.#parts
     if (!taskQueue.mayBeginWork()) return
-    for (const [id, { head, places }] of this.#dormant)
+    for (const [id, { head, slots }] of this.#dormant)
       if (workflowsIn(log.taskQueue).get(id)?.head !== head && this.#dormant.delete(id))
-        for (const place of places) place.free()
+        for (const slot of slots) slot.free()
     for (const [id, run] of this.#runs) {
       const workflow = workflowsIn(log.taskQueue).get(id)
       if (workflow && run.isOf(workflow) && workflow.head.failure === undefined) run.follow(workflow.head)
@@ -170,17 +175,18 @@ export class WorkflowRuns implements Companion {
 
   #rouse(id: string): void {
     const dormant = this.#dormant.get(id)
-    if (dormant !== undefined && this.#dormant.delete(id)) this.#run(dormant, dormant.places)
+    if (dormant !== undefined && this.#dormant.delete(id)) this.#run(dormant, dormant.slots)
   }
 
-  #run(workflow: WorkflowEntry, places: readonly Place[]): void {
+  #run(workflow: WorkflowEntry, slots: readonly Slot[]): void {
     const { id, key, method } = workflow.head
     const run = new WorkflowRun(
       this.#parts,
+      this.#stepSlots,
       workflow,
       this.#mayBeginSteps,
       () => this.#updates.heard(method),
-      places,
+      slots,
     )
     this.#runs.set(id, run)
     outside(() => run.start(this.#resumed.has(key)).catch(() => {})) // The next object continues it.
@@ -219,7 +225,7 @@ export class WorkflowRuns implements Companion {
   stop(isLost: boolean): void {
     for (const run of this.#runs.values()) run.stop(isLost)
     this.#runs.clear()
-    for (const { places } of this.#dormant.values()) for (const place of places) place.free()
+    for (const { slots } of this.#dormant.values()) for (const slot of slots) slot.free()
     this.#dormant.clear()
     this.#updates.stop()
   }

@@ -121,7 +121,7 @@ export class WorkflowCensus {
   /** Includes names whose newer records have no workflows any more. */
   async #candidates(): Promise<ReadonlySet<ActorKey>> {
     const { residents, reader, mesh, boot } = this.#init
-    const names = new Set(residents.withWorkflows().take(MOST_ACTORS + 1))
+    const names = new Set(residents.withSections().take(MOST_ACTORS + 1))
     const own = [...(mesh.registry?.shards.values() ?? [])].filter(({ owner }) => owner === boot)
     const unread = own.map((shard) => ({
       ...shard,

@@ -7,16 +7,21 @@ import { BadInputError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { checkHost } from '../../driver/rights.ts'
 import type { CompanionType, SystemMethod } from '../../kernel/activation/actor-module.ts'
-import { isOver } from '../../kernel/activation/callers.ts'
+import { isOver, standingOf } from '../../kernel/activation/callers.ts'
 import { RESOLVE_WORKFLOW } from '../../kernel/admin/dead-letters.ts'
+import type { HostModule } from '../../kernel/host/host-module.ts'
+import type { HostParts } from '../../kernel/host/residents.ts'
 import type { Kernel } from '../../kernel/kernel.ts'
 import type { Module } from '../../kernel/module.ts'
 import { LIMITS_TYPE } from '../../kernel/type/reserved.ts'
 import { shardOf } from '../kv/limits.ts'
-import { HINT_MS, type LimitGrant, SLOT } from './limit-reports.ts'
-import { limiterOn } from './limiter.ts'
+import { HINT_MS, type LimitGrant, limiterOn, SLOT } from './limiter.ts'
+import { WORKFLOWS } from './open-workflow-requests.ts'
 import { OpenWorkflows } from './open-workflows.ts'
+import { Revisits } from './revisits.ts'
 import { WorkflowRuns } from './runs.ts'
+import { StepSlots } from './slots.ts'
+import { WorkflowCensus } from './workflow-census.ts'
 import { WORKFLOW_SECTION, workflowsIn } from './workflow-table.ts'
 import { providedWorkflows, WorkflowsDraft } from './workflows-draft.ts'
 
@@ -40,7 +45,7 @@ export class Workflows implements Module {
   readonly provides = { workflows: providedWorkflows }
   readonly companion: CompanionType = {
     isNeeded: ({ log }) => workflowsIn(log.taskQueue).heads.length > 0,
-    make: (actor) => new WorkflowRuns(actor),
+    make: (actor) => new WorkflowRuns(actor, this.#hosted.slots),
   }
   readonly systemMethods = new Map([
     [TERMINATE, terminate],
@@ -48,9 +53,11 @@ export class Workflows implements Module {
   ])
   readonly open: OpenWorkflows
   readonly #kernel: Kernel
+  /** Made by `host` when the kernel starts, and again for each later boot. */
+  #hosted!: { readonly slots: StepSlots; readonly census: WorkflowCensus }
 
   constructor(kernel: Kernel) {
-    const { mesh, clock, client, hosting } = kernel.parts
+    const { mesh, clock } = kernel.parts
     const limiter = limiterOn(
       clock,
       (host) => isOver(mesh.registry, host),
@@ -58,16 +65,45 @@ export class Workflows implements Module {
         outside(() => mesh.ask(peerOfBoot(host), SLOT, name, HINT_MS)).catch(() => {}) // That host also asks by itself.
       },
     )
-    mesh.answer(SLOT, (name) => hosting().host.places.hinted(name))
-    kernel.unhooked.reportUse = (...report) =>
-      client.call(
-        kernel.target(LIMITS_TYPE, shardOf(report[0].name)),
-        'report',
-        report,
-      ) as Promise<LimitGrant>
+    mesh.answer(SLOT, (name) => this.#hosted.slots.hinted(name))
+    mesh.answer(WORKFLOWS, async (wanted) => encode(await this.#hosted.census.answer(wanted)))
     this.#kernel = kernel
     this.actors = [limiter]
     this.open = new OpenWorkflows(kernel.parts)
+  }
+
+  host(parts: HostParts): HostModule {
+    const { mesh, clock, boot, limits, taskQueue } = parts
+    const slots = new StepSlots({
+      clock,
+      boot,
+      report: (...report) => {
+        const limiter = this.#kernel.target(LIMITS_TYPE, shardOf(report[0].name))
+        return this.#kernel.client.call(limiter, 'report', report) as Promise<LimitGrant>
+      },
+      salt: taskQueue.firstMeshId,
+      mostBytes: limits.actorBytes / 2,
+    })
+    const census = new WorkflowCensus(parts)
+    const revisits = new Revisits(parts)
+    this.#hosted = { slots, census }
+    return {
+      get wakesAt() {
+        return revisits.isBusy ? clock.wall() : slots.next
+      },
+      shardsChanged: () => {
+        const { registry } = mesh
+        slots.follow(new Set(registry?.boots.keys().filter((each) => standingOf(registry, each) === 'live')))
+        revisits.resume()
+      },
+      inherited: (read) => revisits.addSegment(read),
+      rewritten: (resident) => revisits.addActor(resident),
+      stopWaking: () => revisits.stop(),
+      stop: () => {
+        census.stop()
+        slots.stop()
+      },
+    }
   }
 
   /** Whether a workflow at this peer does more than wait. */

@@ -1,4 +1,4 @@
-// The client of a distributed semaphore: this boot's steps that wait for or hold a slot ("place") under a limit. Each limit
+// The client of a distributed semaphore: this boot's steps that wait for or hold a slot under a limit. Each limit
 // has at most one call to its limiter in flight (./limiter.ts). Nothing is stored: a new owner asks again.
 //
 // A host reports when its numbers change. If another host frees a slot, the limiter sends a hint. So a queue that stands
@@ -12,9 +12,10 @@ import { hash53 } from '../../../mesh/placement/hash.ts'
 import { outside } from '../../api/running-call.ts'
 import type { StepLimit } from '../../api/workflow-types.ts'
 import { hashOf } from '../../kernel/call/keys.ts'
+import type { Claim } from '../../kernel/task-queue/sleepers.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Backoff, Signal } from '../../ports/timing.ts'
-import type { ReportUse } from './limit-reports.ts'
+import type { ReportUse } from './limiter.ts'
 
 /** The pause after a report that got no answer. */
 const RETRY_MS = 250
@@ -31,7 +32,7 @@ const SHORT_QUEUE = 100
 const OUTSIDE_LEAST_MS = 10_000
 const OUTSIDE_MOST_MS = 30 * 60_000
 
-export interface PlacesInit {
+export interface SlotsInit {
   readonly clock: Clock
   readonly boot: BootId
   readonly report: ReportUse
@@ -42,7 +43,7 @@ export interface PlacesInit {
 }
 
 /** What the queues of one host share. */
-interface Shared extends PlacesInit {
+interface Shared extends SlotsInit {
   readonly stopping: Signal
   isStopped: boolean
   waiting: number
@@ -51,8 +52,8 @@ interface Shared extends PlacesInit {
 /** [limit-name-stays-here] */
 const digestOf = ({ salt }: Shared, { name }: StepLimit): string => hashOf(`${salt()} ${name}`)
 
-/** The claim of one attempt. It is small, because it stays in its queue while its actor sleeps (sleepers.ts). */
-export class Place {
+/** The slot of one attempt, claimed or granted. It is small, because it stays in its queue while its actor sleeps (sleepers.ts). */
+export class Slot implements Claim {
   /** The key of its workflow. */
   readonly workflow: string
   readonly step: string
@@ -127,9 +128,9 @@ class SlotQueue {
   /** As the newest step has it, under the digest of its name. */
   limit: StepLimit
   /** In FIFO order. */
-  readonly waiting = new Set<Place>()
-  readonly holding = new Set<Place>()
-  readonly starting = new Set<Place>()
+  readonly waiting = new Set<Slot>()
+  readonly holding = new Set<Slot>()
+  readonly starting = new Set<Slot>()
   /** On the wall clock. */
   asksAt = 0
   /** The limiter does not know the last change. */
@@ -149,17 +150,17 @@ class SlotQueue {
     return Math.min(concurrency, Math.ceil(perSecond)) + 1
   }
 
-  add(place: Place, limit: StepLimit): void {
+  add(slot: Slot, limit: StepLimit): void {
     const isOther = limit.concurrency !== this.limit.concurrency || limit.perSecond !== this.limit.perSecond
     this.limit = limit
     this.shared.waiting++
-    if (this.waiting.add(place).size <= this.#front || isOther) this.changed()
+    if (this.waiting.add(slot).size <= this.#front || isOther) this.changed()
   }
 
-  remove(place: Place): void {
-    this.starting.delete(place)
-    if (this.holding.delete(place)) this.changed()
-    if (!this.waiting.delete(place)) return
+  remove(slot: Slot): void {
+    this.starting.delete(slot)
+    if (this.holding.delete(slot)) this.changed()
+    if (!this.waiting.delete(slot)) return
     this.shared.waiting--
     if (this.waiting.size < this.#front) this.changed()
   }
@@ -188,12 +189,12 @@ class SlotQueue {
         await shared.stopping.wait(RETRY_MS)
         continue
       }
-      for (const place of [...waiting.values().take(grant.places)]) {
-        waiting.delete(place)
+      for (const slot of [...waiting.values().take(grant.slots)]) {
+        waiting.delete(slot)
         shared.waiting--
-        holding.add(place)
-        starting.add(place)
-        place.grant()
+        holding.add(slot)
+        starting.add(slot)
+        slot.grant()
       }
       if (this.#hasChanged || waiting.size + holding.size === 0) continue
       const needsOthers = waiting.size > 0 && holding.size < (this.limit.concurrency ?? Infinity)
@@ -207,24 +208,24 @@ class SlotQueue {
   }
 }
 
-export class StepPlaces {
+export class StepSlots {
   readonly #shared: Shared
   /** By the digests of their names. */
   readonly #queues = new Map<string, SlotQueue>()
   #hosts: ReadonlySet<BootId> = new Set()
 
-  constructor(init: PlacesInit) {
+  constructor(init: SlotsInit) {
     this.#shared = { ...init, stopping: new Signal(init.clock), isStopped: false, waiting: 0 }
   }
 
-  /** No step that waits gets a place before this time of the wall clock, unless another one ends. */
+  /** No step that waits gets a slot before this time of the wall clock, unless another one ends. */
   get next(): number {
     const at = this.#queues.values().reduce((first, { asksAt }) => Math.min(first, asksAt), Infinity)
     return Math.max(at, this.#shared.clock.wall())
   }
 
   /** If the queue is full, returns the milliseconds after which the step should claim again [bounded-slot-queues]. */
-  claim(named: StepLimit, workflow: string, step: string): Place | number {
+  claim(named: StepLimit, workflow: string, step: string): Slot | number {
     const { waiting, mostBytes, clock } = this.#shared
     const limit = { ...named, name: digestOf(this.#shared, named) }
     const queue = this.#queues.get(limit.name) ?? this.#open(limit)
@@ -234,9 +235,9 @@ export class StepPlaces {
       const ms = Math.min(OUTSIDE_MOST_MS, Math.max(OUTSIDE_LEAST_MS, clock.now() - first!.since))
       return ms * (0.5 + (hash53(`${workflow} ${step}`) % 1000) / 1000)
     }
-    const place = new Place(queue, workflow, step)
-    queue.add(place, limit)
-    return place
+    const slot = new Slot(queue, workflow, step)
+    queue.add(slot, limit)
+    return slot
   }
 
   /** The limiter may have a slot under the limit with that digest. False if no step here uses it. */
@@ -256,7 +257,7 @@ export class StepPlaces {
     this.#shared.isStopped = true
     this.#shared.stopping.raise()
     for (const queue of this.#queues.values()) {
-      for (const place of queue.holding) place.free()
+      for (const slot of queue.holding) slot.free()
       queue.changed()
     }
   }
