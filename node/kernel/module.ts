@@ -19,7 +19,7 @@ import type { Target } from './call/target.ts'
 import type { Reachable } from './execute/context.ts'
 import type { Executor, ExecutorInit } from './execute/executor.ts'
 import type { HostedModule } from './host/host.ts'
-import type { ProvidedWorkflows } from './task-queue/task-queue-draft.ts'
+import type { ProvidedWorkflows } from './task-queue/services.ts'
 import type { Ranges } from './transaction/ranges.ts'
 import type { TypeInfo } from './type/type-info.ts'
 

@@ -1,18 +1,45 @@
 // Everything that task queues need from outside their actor.
 
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { TaskQueue, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import type { WorkflowsView } from '../../api/running-call.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { AlarmFailed, SendFailed } from '../../ports/runtime-events.ts'
 import type { Delivered } from '../call/client.ts'
 import type { OutgoingCallInit } from '../call/outgoing-call.ts'
 import type { Target } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
+import type { TypeInfo } from '../type/type-info.ts'
 import type { Sleepers } from './sleepers.ts'
-import type { ProvidedWorkflows } from './task-queue-draft.ts'
 
 /** Lets a test mesh hold back an alarm that is due at this time of the wall clock. Undefined: it may run now. */
 export type HoldAlarm = (at: number) => Promise<void> | undefined
+
+/** What a module needs to change its section in a running call. `TaskQueueDraft.section` passes it to the module's draft. */
+export interface SectionDraftInit {
+  readonly taskQueue: TaskQueue
+  readonly info: TypeInfo
+  /** The changes of the call so far, to which the module adds its own. */
+  readonly changes: TaskQueueChange[]
+  /** The call is onActivate. */
+  readonly isStart: boolean
+  /** The next number [task-numbers-increase]. */
+  readonly take: () => number
+  /** The ID for the seed of new work, which `what` describes and which has taken the number `n`. */
+  readonly seedFor: (what: string, n: number) => string
+  /** Wall-clock milliseconds. */
+  readonly wall: () => number
+}
+
+/** Implements `this.workflows` of the API. */
+export interface ProvidedWorkflows {
+  draft(of: {
+    section<Draft extends object>(Class: new (init: SectionDraftInit) => Draft): Draft
+  }): WorkflowsView
+  /** Captures the workflows as of now, for a read that may list them after they have changed. */
+  listing(taskQueue: TaskQueue): WorkflowsView['list']
+}
 
 export interface TaskQueueServices {
   readonly clock: Clock

@@ -36,6 +36,7 @@ import { checkMethod, type TypeInfo } from '../type/type-info.ts'
 import { isBegun, seedOfAlarm } from './alarms.ts'
 import { checkId, MAX_ALARMS, MAX_SEND_BYTES, MAX_SENDS, MIN_INTERVAL_MS, storedArguments } from './limits.ts'
 import { isSameRhythm, nextTime } from './rhythm.ts'
+import type { ProvidedWorkflows, SectionDraftInit } from './services.ts'
 
 /** The IDs that are made for repeating alarms of onActivate begin with it [alarms-do-not-multiply]. */
 const OF_START = '#start'
@@ -44,30 +45,7 @@ type Call = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
 /** `isDelay`: its time counts from now. */
 type Wanted = Call & { readonly isDelay: boolean }
 
-/** Implements `this.workflows` of the API. */
-export interface ProvidedWorkflows {
-  draft(draft: TaskQueueDraft): WorkflowsView
-  /** Captures the workflows as of now, for a read that may list them after they have changed. */
-  listing(taskQueue: TaskQueue): TaskQueueLists['workflows']
-}
-
-/** What a module needs to change its section in a running call. See {@link TaskQueueDraft.section}. */
-export interface SectionDraftInit extends Pick<TaskQueueDraftInit, 'taskQueue' | 'info' | 'take' | 'wall'> {
-  /** The changes of the call so far, to which the module adds its own. */
-  readonly changes: TaskQueueChange[]
-  /** The call is onActivate. */
-  readonly isStart: boolean
-  /** The ID for the seed of new work, which `what` describes and which has taken the number `n`. */
-  readonly seedFor: (what: string, n: number) => string
-}
-
-export interface TaskQueueDraftInit {
-  readonly taskQueue: TaskQueue
-  readonly info: TypeInfo
-  /** The next number [task-numbers-increase]. */
-  readonly take: () => number
-  /** Wall-clock milliseconds. */
-  readonly wall: () => number
+export interface TaskQueueDraftInit extends Pick<SectionDraftInit, 'taskQueue' | 'info' | 'take' | 'wall'> {
   readonly workflows: ProvidedWorkflows
   readonly actor: ActorKey
   /** A globally unique name for a task number. */

@@ -6,7 +6,7 @@ import type { WorkflowsView } from '../../api/running-call.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import { withdrawLetter } from '../../kernel/task-queue/failed-work.ts'
 import { checkId, storedArguments } from '../../kernel/task-queue/limits.ts'
-import type { ProvidedWorkflows, SectionDraftInit } from '../../kernel/task-queue/task-queue-draft.ts'
+import type { ProvidedWorkflows, SectionDraftInit } from '../../kernel/task-queue/services.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { traceForLater } from '../../ports/tracing.ts'
 import { begunAmong, failedAfter, reopened } from './workflow-retry.ts'
@@ -128,7 +128,7 @@ export class WorkflowsDraft implements WorkflowsView {
 }
 
 export const providedWorkflows: ProvidedWorkflows = {
-  draft: (draft) => draft.section(WorkflowsDraft),
+  draft: (of) => of.section(WorkflowsDraft),
   listing: (taskQueue) => {
     const { heads } = workflowsIn(taskQueue)
     return () => heads.flatMap(withQueued)
