@@ -104,6 +104,15 @@ test('the client has the types of the table, and the server refuses the same bod
   expect(await Promise.all(refused.map(code))).toEqual(refused.map(() => 'BAD_INPUT'))
 })
 
+test('an operation gets only the fields that its route reads, and one without a route is not offered', async () => {
+  const { node, client } = await serve()
+  const body = { type: 'A', name: 'a', force: true, keepName: true }
+  await client.send('POST /v1/restart', body)
+  expect(node.asked).toEqual(['restart A/a force'])
+  expect(await code(client.send('POST /v1/hasActor' as 'POST /v1/explain', body))).toBe('UNKNOWN_ROUTE')
+  expect(await code(client.send('POST /v1/resume', []))).toBe('BAD_INPUT')
+})
+
 test('a slow request is reported while it waits, and a quick one never', async () => {
   const dir = dataDir()
   const { node } = await serve(dir)
