@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { CLOSE } from '../node/api/close.ts'
 import { Actor, createNode, index, type NodeOptions, unique, type Workflow } from '../node/index.ts'
 import { rewriteBackup } from '../node/modules/past/backup/test-support/rewrite.ts'
-import type { CheckReport } from '../node/modules/release-check/findings.ts'
+import type { CheckReport } from '../node/modules/release-check/index.ts'
 import { cli, tempDir } from './test-support/run-cli.ts'
 
 class Account extends Actor {

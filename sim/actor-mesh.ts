@@ -19,7 +19,7 @@ import {
   TRACES,
 } from '../node/kernel/storage/inventory/journal-requests.ts'
 import { CONSUMERS_TYPE, DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE } from '../node/kernel/type/reserved.ts'
-import type { ArchiveInit } from '../node/modules/past/archive/archiver.ts'
+import type { ArchiveInit } from '../node/modules/past/index.ts'
 import type { AlarmFailed, SendFailed } from '../node/ports/runtime-events.ts'
 import { Runtime, type RuntimeInit } from '../node/runtime.ts'
 import { SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'

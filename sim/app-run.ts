@@ -5,9 +5,14 @@ import { openMemoryStore } from '../checkpoint/store/memory-store.ts'
 import type { PeerId } from '../mesh/ids.ts'
 import { ActorError, MeshError } from '../node/api/errors.ts'
 import { resumeMesh } from '../node/kernel/task-queue/pause.ts'
-import { ArchiveReader, reachOf } from '../node/modules/past/archive/archive-reader.ts'
-import { lengthOf, type Moment } from '../node/modules/past/archive/moment.ts'
-import { foundRestoredMesh, type Restored } from '../node/modules/past/backup/restored-store.ts'
+import {
+  ArchiveReader,
+  foundRestoredMesh,
+  lengthOf,
+  type Moment,
+  type Restored,
+  reachOf,
+} from '../node/modules/past/index.ts'
 import { leave } from '../node/peer/leave.ts'
 import { Runtime, type RuntimeInit } from '../node/runtime.ts'
 import { EPOCH, rowsOf, SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'

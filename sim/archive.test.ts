@@ -8,13 +8,19 @@ import { PATIENCE_MS } from '../checkpoint/archive/requests.ts'
 import { Timelines } from '../checkpoint/archive/timelines.ts'
 import { stampOf } from '../checkpoint/records/records.ts'
 import type { PeerId } from '../mesh/ids.ts'
-import { ArchiveReader, reachOf } from '../node/modules/past/archive/archive-reader.ts'
-import type { ArchiveInit } from '../node/modules/past/archive/archiver.ts'
-import { asFounder, LEASE_MS, Lease } from '../node/modules/past/archive/lease.ts'
-import { lengthOf } from '../node/modules/past/archive/moment.ts'
-import { verifyObjects } from '../node/modules/past/archive/verification.ts'
-import { newestIn, type PlacedBlock } from '../node/modules/past/backup/backed-up-actors.ts'
 import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
+import type { ArchiveInit } from '../node/modules/past/index.ts'
+import {
+  ArchiveReader,
+  asFounder,
+  LEASE_MS,
+  Lease,
+  lengthOf,
+  newestIn,
+  type PlacedBlock,
+  reachOf,
+  verifyObjects,
+} from '../node/modules/past/index.ts'
 import { ArchiveWarnings } from '../node/ops/observe/archive-warnings.ts'
 import { LastingWarnings, type Warning } from '../node/ops/observe/lasting-warnings.ts'
 import { Readiness } from '../node/ops/observe/readiness.ts'

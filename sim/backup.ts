@@ -1,8 +1,7 @@
 // A backup in the simulator: its moment, and its blocks straight from the disks.
 
 import type { LogKey } from '../mesh/ids.ts'
-import { lengthOf, type Moment } from '../node/modules/past/archive/moment.ts'
-import { BackupFilter } from '../node/modules/past/backup/backup-filter.ts'
+import { BackupFilter, lengthOf, type Moment } from '../node/modules/past/index.ts'
 import type { Runtime } from '../node/runtime.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 

@@ -4,9 +4,8 @@
 import type { ActorClasses } from '../node/api/actor.ts'
 import { outside } from '../node/api/running-call.ts'
 import { toFrame } from '../node/kernel/messages/remote-error.ts'
-import type { FromWorker, ToWorker } from '../node/modules/workers/messages.ts'
-import type { StartThread, Thread, ThreadInit } from '../node/modules/workers/thread.ts'
-import { WorkerSide } from '../node/modules/workers/worker-side.ts'
+import type { FromWorker, StartThread, Thread, ThreadInit, ToWorker } from '../node/modules/workers/index.ts'
+import { WorkerSide } from '../node/modules/workers/index.ts'
 import type { Clock } from '../node/ports/ports.ts'
 
 /** The isolation option of a class that runs in a simulated thread. */

@@ -1,6 +1,6 @@
 // The report of `mesh check` for people.
 
-import type { CheckReport, Finding, IndexForecast } from '../../node/modules/release-check/findings.ts'
+import type { CheckReport, Finding, IndexForecast } from '../../node/modules/release-check/index.ts'
 import { wrap } from './output.ts'
 
 const counted = (count: number, one: string, many = `${one}s`): string =>

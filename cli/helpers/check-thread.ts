@@ -4,8 +4,7 @@
 import { Worker } from 'node:worker_threads'
 import type { ActorKey } from '../../mesh/ids.ts'
 import { entryUrl } from '../../node/entries.ts'
-import type { Problem, Trial } from '../../node/modules/release-check/findings.ts'
-import type { Outline } from '../../node/modules/release-check/rows.ts'
+import type { Outline, Problem, Trial } from '../../node/modules/release-check/index.ts'
 import { ControlError, type WireError } from '../../node/ops/control/wire.ts'
 import { ActorsModuleError } from './errors.ts'
 

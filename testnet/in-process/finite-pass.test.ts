@@ -3,7 +3,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { Change } from '../../node/api/indexes.ts'
-import { PastLogs } from '../../node/modules/past/history/past-logs.ts'
+import { PastLogs } from '../../node/modules/past/index.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 
 class Account extends Actor {
