@@ -27,3 +27,12 @@ export function invariant(holds: boolean, rule: string, owner?: Stoppable): asse
   owner?.fail(error)
   throw error
 }
+
+/**
+ * Returns a value that our own rules say is there, where `value!` would let an `undefined` travel on. `what` names the value for
+ * the {@link InvariantError}, as in `must(mesh.registry, 'the registry')`.
+ */
+export function must<Value>(value: Value | undefined | null, what: string): Value {
+  if (value === undefined || value === null) throw new InvariantError(`${what} has to exist`)
+  return value
+}

@@ -17,6 +17,7 @@ import {
   checkInspection,
   checkLeftovers,
   checkMentions,
+  checkModuleExports,
   checkOwnLocation,
   checkPurity,
   checkRooms,
@@ -107,6 +108,16 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
     [at('node/kernel/call/x.ts', "import type { A } from '../host/a.ts'")],
   ],
   ['a room needs the runtime above it', checkRooms, [at('node/kernel/call/x.ts', "import '../refs.ts'")]],
+  [
+    'the kernel needs a module',
+    checkRooms,
+    [at('node/kernel/x.ts', "import type { A } from '../modules/kv/a.ts'")],
+  ],
+  [
+    'the inside of a module',
+    checkModuleExports,
+    [at('sim/x.ts', "import { a } from '../node/modules/kv/a.ts'")],
+  ],
   ['a room that has no place', checkRooms, [at('node/new/x.ts', "import { a } from '../api/a.ts'")]],
   [
     'types in a circle',

@@ -161,6 +161,19 @@ export function checkRooms(files: readonly SourceFile[]): Violation[] {
   )
 }
 
+/** Outside of node/, code imports what a module exports in its index.ts, or the module's support for tests. */
+export function checkModuleExports(files: readonly SourceFile[]): Violation[] {
+  return files
+    .filter(({ path }) => isCode(path) && folderOf(path) !== 'node' && !path.startsWith('test/structure'))
+    .flatMap(({ path, text }) =>
+      importsOf(text)
+        .filter((specifier) => !isPackage(specifier))
+        .map((specifier) => resolveImport(path, specifier))
+        .filter((target) => /^node\/modules\/[^/]+\/(?!index\.ts$)/.test(target) && !isTest(target))
+        .map((target) => ({ rule: 'inside of a module', path, detail: `imports ${target}` })),
+    )
+}
+
 /** Files must not import each other in a circle, not even for types. */
 export function checkFileCycles(files: readonly SourceFile[]): Violation[] {
   const needs = new Map(files.map((file) => [file.path, new Set(needsOf(file))]))
@@ -339,6 +352,7 @@ export function checkLeftovers(files: readonly SourceFile[]): Violation[] {
 export const checkAll = (files: readonly SourceFile[]): Violation[] => [
   ...checkImportDirection(files),
   ...checkRooms(files),
+  ...checkModuleExports(files),
   ...checkFolderCycles(files),
   ...checkFileCycles(files),
   ...checkClassNames(files),
@@ -358,7 +372,6 @@ const needsOf = ({ path, text }: SourceFile): readonly string[] =>
     ? importsOf(text)
         .filter((specifier) => !isPackage(specifier))
         .map((specifier) => resolveImport(path, specifier))
-        .filter((target) => !(path.startsWith('node/kernel/') && target.startsWith('node/modules/')))
     : []
 
 /** A subfolder, and all others that it needs, directly or not. */

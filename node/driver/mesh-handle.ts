@@ -5,6 +5,7 @@ import type { Reader } from '../../checkpoint/shapes.ts'
 import type { RequestKind, Service } from '../../mesh/grants.ts'
 import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
 import type { Stoppable } from '../../mesh/invariant.ts'
+import { must } from '../../mesh/invariant.ts'
 import type { Ancestor, JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
 import type { Member } from '../../mesh/membership/types.ts'
 import type { HostCandidate } from '../../mesh/placement/fit.ts'
@@ -173,3 +174,7 @@ export class SilentPeer extends Error {
     this.isConnected = isConnected
   }
 }
+
+/** For code that runs only after the first record of the registry has come, such as that of a host with a shard. */
+export const registryOf = (mesh: Pick<MeshHandle, 'registry'>): RegistryState =>
+  must(mesh.registry, 'the registry')
