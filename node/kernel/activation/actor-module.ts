@@ -25,14 +25,14 @@ export interface ActorModule {
  *
  *     await client.call(target, '#terminate', [id], {}, 'system')
  *
- * The changes of `tasks` and the encoded `result` become one record, which has the label `did` in the history. If the method
+ * The changes of `tasks` and the encoded `result` become one record, which the history shows with `label`. If the method
  * throws, its caller gets the error. It can hand longer work to a companion of `actor`.
  */
 export type SystemMethod = (call: {
   readonly actor: ActorKey
   readonly args: readonly unknown[]
   readonly tasks: TaskQueueDraft
-}) => { readonly result: Uint8Array; readonly did: string }
+}) => { readonly result: Uint8Array; readonly label: string }
 
 /** Undefined for the call of a class's method, and for the kernel's own system calls. */
 export function systemMethodOf(
@@ -85,8 +85,12 @@ export interface CompanionParts extends LiveActorInit {
    * the companion has been stopped meanwhile, and must not commit then.
    */
   readonly takeTurn: (work: () => Promise<void>) => void
-  /** Makes one record, in a turn. `did` is its label in the history. */
-  readonly commit: (patches: Uint8Array | undefined, changes: readonly TaskQueueChange[], did: string) => void
+  /** Makes one record, in a turn. The history shows the record with `label`. */
+  readonly commit: (
+    patches: Uint8Array | undefined,
+    changes: readonly TaskQueueChange[],
+    label: string,
+  ) => void
   /**
    * Runs work that only reads, when a read could: beside the calls, or in a turn [own-state-is-exclusive]. The work passes
    * `overtakes` on to the executor, and asks `mayRead` before each method, because the object may have ended meanwhile.

@@ -138,7 +138,7 @@ async function restoreNow(job: Job, parts: Parts, signal: AbortSignal): Promise<
 
 function replace(job: Job, { log, services }: Parts, replacement: Replacement, patches: Uint8Array): void {
   const { entry } = log
-  const { stored, did } = replacement
+  const { stored, label } = replacement
   const target = log.living ?? log.begin(log.fresh(log.nextEntry(), stored, patches.length))
   // Only a snapshot has a version, fields and arguments. It is written together with the call, as one record.
   const shapeOf = ({ version, fields, init }: Stored) => [version, fields, init]
@@ -152,7 +152,7 @@ function replace(job: Job, { log, services }: Parts, replacement: Replacement, p
     ['health', forgiven(target.taskQueue.health)] as const,
   ]
   const line = lineOfRestore(target, services)
-  commit(job, target, changes, did, target.state === stored.state ? undefined : patches, line)
+  commit(job, target, changes, label, target.state === stored.state ? undefined : patches, line)
   void services.reports.fit(entry)
   services.observers.tell(entry.key, 'hostingChanged') // The restore may have created the actor.
   services.observers.tell(entry.key, 'invalidated')
@@ -163,7 +163,7 @@ function commit(
   { frame }: Job,
   log: ActorLog,
   changes: readonly TaskQueueChange[],
-  did = `${frame.method} `,
+  label = `${frame.method} `,
   patches?: Uint8Array,
   line?: SettledKey,
 ): void {
@@ -172,7 +172,7 @@ function commit(
     { ...frame.id, lowWaterMarks: frame.lowWaterMarks, result: encode(log.sequence + 1) },
     changes,
     false,
-    did,
+    label,
     line,
   )
 }

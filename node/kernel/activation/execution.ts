@@ -260,8 +260,8 @@ export class Execution {
   }
 
   /** Records a change that belongs to no call, such as that of a hook. */
-  recordOwn(patches: Uint8Array | undefined, changes: readonly TaskQueueChange[], did: string): void {
-    this.#record(changes, patches, () => this.#init.log.commit(patches, undefined, changes, false, did))
+  recordOwn(patches: Uint8Array | undefined, changes: readonly TaskQueueChange[], label: string): void {
+    this.#record(changes, patches, () => this.#init.log.commit(patches, undefined, changes, false, label))
   }
 
   /** [earlier-tries-are-stored]. Call it before you rely on the number of the call's own record. */
@@ -428,7 +428,7 @@ export class Execution {
     base: number,
     outcome: Outcome,
     tasks: readonly TaskQueueChange[],
-    did?: string,
+    label?: string,
   ): void {
     const { isOver, gate, log, services } = this.#init
     if (isOver()) return
@@ -453,7 +453,7 @@ export class Execution {
       (kind !== 'plain' && kind !== 'patient' && hasUsedId) ||
       log.absence === 'provisional'
     )
-      return this.#commit(job, outcome, tasks, did)
+      return this.#commit(job, outcome, tasks, label)
     const passed = left ? gate.confirmed(base) : gate.unchanged(job.frame, base)
     this.#answerUnrecorded(job, { kind: 'result', result }, base, once(passed))
   }
@@ -495,8 +495,8 @@ export class Execution {
     const { entry, taskQueue, services } = this.#init
     const tasks = taskQueue.draft(undefined)
     const args = decodeUser(job.frame.args, services.makeRef) as unknown[]
-    const { result, did } = method({ actor: entry.key, args, tasks })
-    this.#commit(job, { result, patches: undefined, left: true }, tasks.changes, did)
+    const { result, label } = method({ actor: entry.key, args, tasks })
+    this.#commit(job, { result, patches: undefined, left: true }, tasks.changes, label)
   }
 
   /** Runs no method of the class, see system-calls.ts. */
@@ -516,7 +516,7 @@ export class Execution {
     if (isOver()) return
     this.spoil() // the object's fields still have the former state
     const done = { result: encode(log.sequence + 1), patches, left: true }
-    this.#commit(job, done, tasksOfRestore(log.taskQueue, replacement), replacement.did)
+    this.#commit(job, done, tasksOfRestore(log.taskQueue, replacement), replacement.label)
   }
 
   /** Throws or rejects if the executor is lost. Then this live actor is being replaced. */
@@ -666,7 +666,7 @@ export class Execution {
     job: Job,
     { result, patches, left }: Done,
     added: readonly TaskQueueChange[],
-    did = job.alarm === undefined ? job.frame.method : `#alarm ${job.frame.method}`,
+    label = job.alarm === undefined ? job.frame.method : `#alarm ${job.frame.method}`,
   ): void {
     const { log, taskQueue, executor, gate } = this.#init
     const { id, lowWaterMarks, key, retryOf } = job.frame
@@ -687,7 +687,7 @@ export class Execution {
     const relaxed = isKnown ? undefined : gate.relaxed(job.frame)
     const deferred = relaxed !== undefined
     this.#record(changes, patches, () => {
-      log.commit(patches, ending?.call ?? call, changes, deferred, did, line)
+      log.commit(patches, ending?.call ?? call, changes, deferred, label, line)
       job.isRecorded = true
     })
     // An alarm is how an actor follows the clock, which no read set has.
@@ -799,8 +799,8 @@ export class Execution {
   /** Returns the record's sequence number. */
   #recordError(job: Job, { line, call, changes }: Ending): number {
     const { log } = this.#init
-    const did = `#threw ${job.frame.method}`
-    this.#record(changes, undefined, () => log.commit(undefined, call, changes, false, did, line))
+    const label = `#threw ${job.frame.method}`
+    this.#record(changes, undefined, () => log.commit(undefined, call, changes, false, label, line))
     return log.sequence
   }
 

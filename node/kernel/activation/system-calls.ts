@@ -116,7 +116,7 @@ interface Actor {
 /** What `#restore` or `#import` gives an actor. */
 export interface Replacement extends Pick<SentState, 'mayReplace' | 'partners' | 'isTrial'> {
   /** For the history. */
-  readonly did: string
+  readonly label: string
   /** In the shape of the class. */
   readonly stored: Stored
   readonly alarms: readonly TaskQueueChange[]
@@ -143,8 +143,8 @@ export async function replacementIn(frame: CallFrame, actor: Actor): Promise<Rep
     frame.method === IMPORT ? runAppCode(by, () => whySchemaRefuses(actor.info, stored.state)) : undefined
   if (refusal !== undefined) throw new BadInputError(refusal)
   const origin = record === undefined ? 'backup' : `record ${record}`
-  const did = `#restore ${frame.method === IMPORT ? 'import' : origin}`
-  return { did, stored, alarms, mayReplace, partners, isTrial }
+  const label = `#restore ${frame.method === IMPORT ? 'import' : origin}`
+  return { label, stored, alarms, mayReplace, partners, isTrial }
 }
 
 /** An earlier state in the shape of the class. Rejects with BadInputError. */

@@ -30,13 +30,13 @@ const TERMINATE = '#terminate'
 
 const terminate: SystemMethod = ({ args: [id], tasks }) => ({
   result: encode(tasks.section(WorkflowsDraft).terminate(id as string)),
-  did: '#workflow terminate',
+  label: '#workflow terminate',
 })
 
 const resolve: SystemMethod = ({ args, tasks }) => {
   const [how, id, key] = args as readonly ['retry' | 'drop', string, string]
   tasks.section(WorkflowsDraft).resolve(how, id, key)
-  return { result: new Uint8Array(), did: `#workflow ${how}` }
+  return { result: new Uint8Array(), label: `#workflow ${how}` }
 }
 
 export class Workflows implements Module {

@@ -440,13 +440,13 @@ function recordsOf(line: HistoryLine, restorable: boolean): readonly HistoryReco
 
 /** Decodes `#<kind> <detail>`, which cannot be the name of a method. */
 function originOf(
-  did: string,
+  label: string,
   caller: CallerId | null,
   otherwise: HistoryKind,
 ): Pick<HistoryRecord, 'kind' | 'method' | 'caller'> {
-  const [, special, detail] = /^#(\w+) (.*)$/.exec(did) ?? []
-  const kind = special === undefined ? (did === '' ? otherwise : 'call') : (special as HistoryKind)
-  const method = detail ?? did
+  const [, special, detail] = /^#(\w+) (.*)$/.exec(label) ?? []
+  const kind = special === undefined ? (label === '' ? otherwise : 'call') : (special as HistoryKind)
+  const method = detail ?? label
   const by = caller === null ? undefined : (actorOfCaller(caller)?.actor ?? peerOfBoot(caller as BootId))
   return { kind, method: method === '' ? undefined : method, caller: by }
 }
