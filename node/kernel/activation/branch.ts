@@ -292,7 +292,11 @@ export class Branch {
     const { entry, info } = this.#parts
     const { exists, isDeleted } = this.changes
     const { method } = frame
-    const done = (result: unknown): Outcome => ({ result: encode(result), patches: undefined, left: true })
+    const done = (result: unknown): Outcome => ({
+      result: encode(result),
+      patches: undefined,
+      hasCalledOut: true,
+    })
     if (method === LOCK) return done(exists && this.#found !== 'absent')
     if (info.ownState || info.isolation) {
       const why = info.ownState ? 'keeps its state in its own fields' : 'runs in a worker'

@@ -37,7 +37,7 @@ import { mark } from '../../scheduling/blocked-loop.ts'
 import { dropped } from '../call/call-errors.ts'
 import { seedOf } from '../call/keys.ts'
 import { GRACE_MS, NestedCalls } from '../call/nested-calls.ts'
-import { type CallKind, isFinished, type RunOutcome, ruleFor } from '../call/repeat-rules.ts'
+import { type CallKind, isStoredFirst, type RunOutcome, ruleFor } from '../call/repeat-rules.ts'
 import type { CallScopeInit } from '../call/scope.ts'
 import { withNewFields } from '../draft/new-fields.ts'
 import {
@@ -341,7 +341,7 @@ export class Execution {
   #create(job: Job): Later {
     if (this.#init.log.absence !== 'provisional')
       throw new BadInputError(`${job.frame.actor} exists, so it can't be created`)
-    const done = { result: encode(undefined), patches: undefined, left: true }
+    const done = { result: encode(undefined), patches: undefined, hasCalledOut: true }
     const checking = checkCall(this.#init, job, undefined)
     return after(checking && this.#busy(() => checking, job, true), () => {
       if (!this.#init.isOver()) this.#commit(job, done, [], '#create ')
@@ -398,8 +398,8 @@ export class Execution {
     const { isOver, jobs, gate } = this.#init
     if (isOver() || !jobs.has(job)) return
     if ('error' in outcome) return this.#threw(job, outcome.error, base, unchanged)
-    const { result, left } = outcome
-    this.#answer(job, { kind: 'result', result }, left ? once(gate.confirmed(base)) : unchanged)
+    const { result, hasCalledOut } = outcome
+    this.#answer(job, { kind: 'result', result }, hasCalledOut ? once(gate.confirmed(base)) : unchanged)
   }
 
   #write(job: Job): Later {
@@ -442,7 +442,7 @@ export class Execution {
       if (job.cancellation.isCancelled) this.#init.executor.dropped?.()
       return
     }
-    const { result, patches, left, hasUsedId } = outcome
+    const { result, patches, hasCalledOut, hasUsedId } = outcome
     const kind = this.#kindOf(job)
     if (
       patches !== undefined ||
@@ -454,7 +454,7 @@ export class Execution {
       log.absence === 'provisional'
     )
       return this.#commit(job, outcome, tasks, label)
-    const passed = left ? gate.confirmed(base) : gate.unchanged(job.frame, base)
+    const passed = hasCalledOut ? gate.confirmed(base) : gate.unchanged(job.frame, base)
     this.#answerUnrecorded(job, { kind: 'result', result }, base, once(passed))
   }
 
@@ -496,7 +496,7 @@ export class Execution {
     const tasks = taskQueue.draft(undefined)
     const args = decodeUser(job.frame.args, services.makeRef) as unknown[]
     const { result, label } = method({ actor: entry.key, args, tasks })
-    this.#commit(job, { result, patches: undefined, left: true }, tasks.changes, label)
+    this.#commit(job, { result, patches: undefined, hasCalledOut: true }, tasks.changes, label)
   }
 
   /** Runs no method of the class, see system-calls.ts. */
@@ -515,7 +515,7 @@ export class Execution {
     const { replacement, patches } = await this.#busy(prepare, job, true)
     if (isOver()) return
     this.spoil() // the object's fields still have the former state
-    const done = { result: encode(log.sequence + 1), patches, left: true }
+    const done = { result: encode(log.sequence + 1), patches, hasCalledOut: true }
     this.#commit(job, done, tasksOfRestore(log.taskQueue, replacement), replacement.label)
   }
 
@@ -532,7 +532,7 @@ export class Execution {
     const { deadline, cancellation } = job
     const { lowWaterMarks, method, args, chain: callers, actor, resumes } = job.frame
     const callKind = this.#kindOf(job)
-    const calls = joined || isFinished(callKind) ? undefined : callsOf(job.frame, callKind)
+    const calls = joined || isStoredFirst(callKind) ? undefined : callsOf(job.frame, callKind)
     const chain = [...callers, actor]
     const goesOn = (): boolean => !isOver() && job.runsSince !== undefined
     const waits = joined?.calls.waits ?? services.waits(actor)
@@ -664,7 +664,7 @@ export class Execution {
 
   #commit(
     job: Job,
-    { result, patches, left }: Done,
+    { result, patches, hasCalledOut }: Done,
     added: readonly TaskQueueChange[],
     label = job.alarm === undefined ? job.frame.method : `#alarm ${job.frame.method}`,
   ): void {
@@ -682,7 +682,7 @@ export class Execution {
     log.keys?.forget(this.#init.services.taskQueue.clock.wall())
     if (log.absence === 'provisional') this.#comeIntoBeing()
     const isKnown =
-      left || job.checkpoints || added.length > 0 || !hasCaller(job) || job.endClaim !== undefined
+      hasCalledOut || job.checkpoints || added.length > 0 || !hasCaller(job) || job.endClaim !== undefined
     // Only a call of which no other actor knows may be lost [relaxed-only-to-caller].
     const relaxed = isKnown ? undefined : gate.relaxed(job.frame)
     const deferred = relaxed !== undefined
@@ -720,7 +720,7 @@ export class Execution {
   }
 
   #mayBeEntered(job: Job): boolean {
-    return isFinished(this.#kindOf(job)) || this.#hasEntered(job)
+    return isStoredFirst(this.#kindOf(job)) || this.#hasEntered(job)
   }
 
   #kindOf({ frame, alarm }: Job): CallKind {
@@ -746,7 +746,8 @@ export class Execution {
       return ['overran', error]
     if (services.clock.now() < job.deadline && !job.cancellation.isCancelled)
       return [outcome === 'threw' && jobs.awaited(job) === undefined ? 'unheard' : outcome, error]
-    if (isFromTaskQueue(id) || (job.checkpoints && isFinished(this.#kindOf(job)))) return ['overran', error]
+    if (isFromTaskQueue(id) || (job.checkpoints && isStoredFirst(this.#kindOf(job))))
+      return ['overran', error]
     const message = `${actor}.${method} did not end in time. Give the call a larger timeoutMs`
     return [
       'aborted',

@@ -86,12 +86,12 @@ export class FullDiskWrite {
     const [permit, quota] = [this.#permit, this.#quota]
     if (permit === 'wait') return false
     if ('error' in outcome || !quota.isFull) return true
-    const { patches, left } = outcome
+    const { patches, hasCalledOut } = outcome
     if (permit === 'finish')
       quota.spendAllowance(RECORD_BYTES + Math.max(frame.args.length, patches?.length ?? 0))
     if (mayGrow(permit)) return true
     if (patches === undefined && tasks.length === 0) return !(frame.key && quota.isExhausted) // A key stores its answer.
-    if (left && quota.hadBegun(frame.seed.at) && permit === 'shrink') return true // Its calls may have changed others.
+    if (hasCalledOut && quota.hadBegun(frame.seed.at) && permit === 'shrink') return true // Its calls may have changed others.
     if (permit === 'no change') return false
     if (tasks.some(([kind]) => kind === 'deleted')) return true
     return !quota.isExhausted && shrinks(state, patches, tasks, makeRef) // [full-disk-refuses-growth]

@@ -159,7 +159,7 @@ export class Transactions {
       writers.length === 0 ? [] : [['decided', log.sequence + 1, branch.name, writers, stamp]]
     if (log.taskQueue.prepared) decision.push(['resolved'])
     // [decision-is-one-record]
-    execution.conclude(job, { result, patches, left: true }, [...decision, ...tasks], method)
+    execution.conclude(job, { result, patches, hasCalledOut: true }, [...decision, ...tasks], method)
     if (movesRows) {
       const durable = log.whenDurable(log.sequence)
       for (const observer of ofCommits) observer.deciding(durable)

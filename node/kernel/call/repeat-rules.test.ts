@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { InvariantError } from '../../../mesh/invariant.ts'
-import { type CallKind, isFinished, OUTCOMES, RULES, ruleFor } from './repeat-rules.ts'
+import { type CallKind, isStoredFirst, OUTCOMES, RULES, ruleFor } from './repeat-rules.ts'
 
 const cells = (Object.keys(RULES) as CallKind[]).flatMap((kind) =>
   RULES[kind].flatMap((rule, column) => (rule ? { kind, outcome: OUTCOMES[column]!, ...rule } : [])),
@@ -27,11 +27,11 @@ test.each<[string, (cell: Cell) => boolean, (cell: Cell) => boolean]>([
   [
     'only an entry can be paused or finished',
     ({ record, retry }) => record === 'paused' || retry === 'finish',
-    ({ kind }) => isFinished(kind),
+    ({ kind }) => isStoredFirst(kind),
   ],
   [
     'no entry is left behind',
-    ({ kind, record }) => isFinished(kind) && record === 'nothing',
+    ({ kind, record }) => isStoredFirst(kind) && record === 'nothing',
     ({ retry }) => retry === 'finish',
   ],
   [

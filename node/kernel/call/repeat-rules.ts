@@ -117,4 +117,5 @@ export function ruleFor(kind: CallKind, outcome: RunOutcome): Rule {
 }
 
 /** Whether such a call is stored in the task queue before it calls others, so that its actor can finish it. */
-export const isFinished = (kind: CallKind): boolean => RULES[kind][OUTCOMES.indexOf('overran')] !== undefined
+export const isStoredFirst = (kind: CallKind): boolean =>
+  RULES[kind][OUTCOMES.indexOf('overran')] !== undefined

@@ -340,7 +340,7 @@ export class CallScope implements RunningCall {
   }
 
   /** True if others than the caller may know about the call. */
-  get left(): boolean {
+  get hasCalledOut(): boolean {
     return this.#passed !== undefined
   }
 

@@ -83,7 +83,7 @@ export interface Extension {
   changed(copy: StateCopy): void
 }
 
-/** The result of a method, and its change of the state. `left`: it called other actors, or asked for a checkpoint. */
+/** The result of a method, and its change of the state. `hasCalledOut`: it called other actors, or asked for a checkpoint. */
 export interface Done {
   /** Encoded. Empty if a tracked read gets `value` instead. */
   readonly result: Uint8Array
@@ -92,7 +92,7 @@ export interface Done {
   /** For a tracked read: all that its result depends on, if that is known. */
   readonly reads?: Place | undefined
   readonly patches: Uint8Array | undefined
-  readonly left: boolean
+  readonly hasCalledOut: boolean
   /** It has used an ID of its context, which an outside service may know now. */
   readonly hasUsedId?: boolean
 }

@@ -157,9 +157,9 @@ export class LocalExecutor implements Executor {
     const patches = this.#info.ownState ? runAppCode(scope, () => draft.finish()) : draft.finish() // runs getState
     if (kind === 'read' || kind === 'tracked') refuseChange(this.#info, method, patches)
     this.#withinLimit(patches)
-    const { left } = scope
-    if (!isValue) return { result, patches, left, hasUsedId: scope.drawn !== undefined }
-    return { result, value, reads: draft.reads?.root, patches, left }
+    const { hasCalledOut } = scope
+    if (!isValue) return { result, patches, hasCalledOut, hasUsedId: scope.drawn !== undefined }
+    return { result, value, reads: draft.reads?.root, patches, hasCalledOut }
   }
 
   #threw({ method }: Invocation, scope: CallScope, draft: CallState, error: unknown): Outcome {

@@ -119,7 +119,7 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
   }
   if (method === RECORD) {
     feed.take(
-      { result: encode(base.sequence), patches: undefined, left: false },
+      { result: encode(base.sequence), patches: undefined, hasCalledOut: false },
       base.sequence,
       base.copy,
       asOf,

@@ -375,7 +375,7 @@ class WorkerExecutor implements Executor {
 
   #done(run: number, outcome: Outcome): void {
     const running = this.#remove(run)
-    running?.resolve('error' in outcome ? outcome : { ...outcome, left: running.scope.left })
+    running?.resolve('error' in outcome ? outcome : { ...outcome, hasCalledOut: running.scope.hasCalledOut })
   }
 
   #remove(run: number): Running | undefined {
