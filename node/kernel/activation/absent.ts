@@ -17,8 +17,8 @@ import { type ActorModule, systemMethodOf } from './actor-module.ts'
 import { rememberedAnswer, storedError } from './answered-calls.ts'
 import { isSend } from './callers.ts'
 import { diskFullAnswer, mayGrow, permitFor } from './full-disk.ts'
-import { type Job, TOO_LATE } from './jobs.ts'
 import { answerOfKey } from './keyed-calls.ts'
+import { type PendingCall, TOO_LATE } from './pending-calls.ts'
 import { answerToRerun } from './reruns.ts'
 import type { HostServices } from './services.ts'
 import { optionsOfAdminCall } from './system-calls.ts'
@@ -39,7 +39,7 @@ export function ownSenderOf({ id, actor }: CallFrame): number | undefined {
 
 /** Undefined if the call needs an object. */
 export function answerWithoutObject(
-  { frame, deadline }: Job,
+  { frame, deadline }: PendingCall,
   log: ActorLog | undefined,
   {
     info,

@@ -20,7 +20,7 @@ import type { JournalSide } from '../storage/write/journal-writer.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { DELETE } from '../type/reserved.ts'
-import type { Jobs } from './jobs.ts'
+import type { PendingCalls } from './pending-calls.ts'
 import type { HostServices } from './services.ts'
 import { optionsOfAdminCall } from './system-calls.ts'
 
@@ -34,7 +34,7 @@ export interface ActivationLogInit extends Required<Pick<ActorLogOptions, 'stays
   readonly services: HostServices
   /** Looks for the name's newest records. Rejects if a segment cannot be read. */
   readonly find: () => Promise<Passive | Newest | undefined>
-  readonly jobs: Pick<Jobs, 'report' | 'waiting'>
+  readonly pending: Pick<PendingCalls, 'report' | 'waiting'>
 }
 
 /** Whether a read that has failed for so long is no longer worth waiting for. Only an absent peer can return. */
@@ -271,18 +271,18 @@ export class ActivationLog {
   }
 
   async #load(): Promise<void> {
-    const { services, jobs } = this.#init
+    const { services, pending } = this.#init
     const backoff = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
     const since = services.clock.now()
     services.journals.prepare(this.entry.options.class)
     for (let last = ''; !this.isLoaded; )
       try {
         await this.#read()
-        jobs.report('')
+        pending.report('')
       } catch (error) {
         if (this.#failure !== undefined) throw this.#failure.error
         const problem = isError(error) ? error.message : String(error)
-        jobs.report(problem) // [no-segment-skipped]
+        pending.report(problem) // [no-segment-skipped]
         // Logged even if nobody waits: an absent peer can return, but an unreadable record does not repair itself.
         if (!(error instanceof SegmentUnreachable) && problem !== last)
           services.warn(this.entry, 'reading back an actor failed; it waits', error)
@@ -333,9 +333,9 @@ export class ActivationLog {
   }
 
   get #isAbandoned(): boolean {
-    const { services, jobs } = this.#init
+    const { services, pending } = this.#init
     const now = services.clock.now()
-    return [...jobs.waiting].some(
+    return [...pending.waiting].some(
       ({ frame, arrivedAt, deadline }) =>
         frame.system &&
         frame.method === DELETE &&

@@ -25,10 +25,10 @@ import { rememberedAnswer } from './answered-calls.ts'
 import type { Branch } from './branch.ts'
 import { type Conversion, Converter } from './converter.ts'
 import { haltedByBug } from './health.ts'
-import { type Job, Jobs, MOVING, tell } from './jobs.ts'
 import { ASLEEP, type Effect, type LifeEvent, next, type Phase, type Situation } from './life.ts'
 import type { LiveActor } from './live-actor.ts'
 import { absenceOf, Outcomes } from './outcomes.ts'
+import { MOVING, type PendingCall, PendingCalls, tell } from './pending-calls.ts'
 import type { HostServices } from './services.ts'
 import { expecting } from './suspects.ts'
 import { endOf, isAdminCall, optionsOfAdminCall } from './system-calls.ts'
@@ -79,7 +79,7 @@ interface Copy extends PromiseWithResolvers<Conversion> {
 
 export class Activation {
   readonly log: ActivationLog
-  readonly jobs: Jobs
+  readonly pending: PendingCalls
   readonly info: TypeInfo
   readonly #init: ActivationInit
   readonly #activator: Activator
@@ -97,7 +97,7 @@ export class Activation {
   /** It needs an object once the mesh is resumed [pause-forgets-nothing]. */
   #hasPausedWork = false
   /** The admin call that comes before everything else in the mailbox, as long as it is there. */
-  #urgent: Job | undefined
+  #urgent: PendingCall | undefined
   /** The answer for running calls if the object is killed. */
   #killed: Answer = MOVING
   #departure: (Departure & PromiseWithResolvers<void>) | undefined
@@ -108,11 +108,11 @@ export class Activation {
 
   constructor(entry: ActorEntry, init: ActivationInit) {
     const { info, services, find, modules } = init
-    const jobs = new Jobs(services, this)
-    this.jobs = jobs
+    const pending = new PendingCalls(services, this)
+    this.pending = pending
     this.info = info
     this.#init = init
-    this.log = new ActivationLog(entry, { services, find, jobs, owner: this, staysAwake: info.staysAwake })
+    this.log = new ActivationLog(entry, { services, find, pending, owner: this, staysAwake: info.staysAwake })
     const converter = new Converter(info, services, this.log, () => this.#outcomes.resolved())
     this.#converter = converter
     this.#activator = new Activator({
@@ -120,7 +120,7 @@ export class Activation {
       services,
       modules,
       log: this.log,
-      jobs,
+      pending,
       converter,
       delegate: this,
     })
@@ -156,32 +156,32 @@ export class Activation {
 
   /** The running methods, or the lifecycle hook or deletion if that is waiting for other actors. */
   runs(): readonly RunDetails[] {
-    const waitsFor = this.jobs.hook?.actors ?? []
-    if (this.#receiver !== undefined || waitsFor.length === 0) return this.jobs.runs()
+    const waitsFor = this.pending.hook?.actors ?? []
+    if (this.#receiver !== undefined || waitsFor.length === 0) return this.pending.runs()
     const { phase } = this.#life
     const method = phase === 'ending' ? 'its deletion' : phase === 'starting' ? 'onActivate' : 'onDeactivate'
-    return [{ method, forMs: this.jobs.activity()?.waitingMs ?? 0, by: this.entry.key, waitsFor }]
+    return [{ method, forMs: this.pending.activity()?.waitingMs ?? 0, by: this.entry.key, waitsFor }]
   }
 
   // Requests
 
   receive(frame: CallFrame, reply: Reply): void {
-    const { jobs } = this
-    jobs.touch()
+    const { pending } = this
+    pending.touch()
     if (frame.system && frame.method === STEP) {
       if (this.#life.phase === 'asleep') this.#send('call')
       return void outside(() => this.#outcomes.answer(frame).then(reply))
     }
-    if (jobs.attach(frame, reply)) return // [retry-joins-call]: a retry must not start the method again
+    if (pending.attach(frame, reply)) return // [retry-joins-call]: a retry must not start the method again
     const live = this.#receiver
     if (isAdminCall(frame)) return this.#receiveAdminCall(frame, reply)
     if (live !== undefined) return live.receive(frame, reply)
-    if (this.#life.phase === 'broken') return reply({ kind: 'retry', why: jobs.problem, isHalted: true })
-    const job = jobs.add(
+    if (this.#life.phase === 'broken') return reply({ kind: 'retry', why: pending.problem, isHalted: true })
+    const call = pending.add(
       frame,
-      jobs.queued === 0 ? expecting(this.entry, this.#init.services, frame, reply) : reply,
+      pending.queued === 0 ? expecting(this.entry, this.#init.services, frame, reply) : reply,
     )
-    if (job !== undefined) jobs.queue(job)
+    if (call !== undefined) pending.queue(call)
     this.#send('call')
   }
 
@@ -191,27 +191,27 @@ export class Activation {
   }
 
   #receiveAdminCall(frame: CallFrame, reply: Reply): void {
-    const { jobs } = this
+    const { pending } = this
     const live = this.#receiver
     const isForced = optionsOfAdminCall(frame).force && rememberedAnswer(this.log.now, frame) === undefined
     if (live !== undefined && !isForced) live.receive(frame, reply)
     else {
-      const job = jobs.add(frame, reply)!
-      jobs.queue(job)
-      if (isForced) return this.#overtake(job, 'kill')
-      if (jobs.queued === 1 || this.#cannotStart) return this.administer(job)
+      const call = pending.add(frame, reply)!
+      pending.queue(call)
+      if (isForced) return this.#overtake(call, 'kill')
+      if (pending.queued === 1 || this.#cannotStart) return this.administer(call)
     }
     this.#watchAdminCall(frame)
   }
 
   #watchAdminCall(frame: CallFrame): void {
     this.#init.services.clock.setTimer(OVERTAKE_MS, () => {
-      const job = this.jobs.find(frame.id)
-      if (job?.isQueued !== true || this.#init.services.clock.now() > job.deadline) return
+      const call = this.pending.find(frame.id)
+      if (call?.isQueued !== true || this.#init.services.clock.now() > call.deadline) return
       const live = this.#live
       const isRestore = frame.method === RESTORE
-      if (live === undefined && (isRestore ? this.log.isLoaded : this.#cannotStart)) this.administer(job)
-      else if (isRestore ? live?.mayHang : live?.isSpoiled) this.#overtake(job, 'kill')
+      if (live === undefined && (isRestore ? this.log.isLoaded : this.#cannotStart)) this.administer(call)
+      else if (isRestore ? live?.mayHang : live?.isSpoiled) this.#overtake(call, 'kill')
       else this.#watchAdminCall(frame)
     })
   }
@@ -219,17 +219,17 @@ export class Activation {
   /** A slow load or start is no reason to overtake: a call that came before a deletion would create the actor anew. */
   get #cannotStart(): boolean {
     const { phase } = this.#life
-    return this.log.isLoaded && this.jobs.problem !== '' && phase !== 'resolving' && phase !== 'ending'
+    return this.log.isLoaded && this.pending.problem !== '' && phase !== 'resolving' && phase !== 'ending'
   }
 
   /** An admin call in the mailbox has its turn. */
-  administer(job: Job): void {
-    this.#overtake(job, 'admin')
+  administer(call: PendingCall): void {
+    this.#overtake(call, 'admin')
   }
 
-  #overtake(job: Job, event: 'admin' | 'kill'): void {
-    const { method, actor } = job.frame
-    this.#urgent = job
+  #overtake(call: PendingCall, event: 'admin' | 'kill'): void {
+    const { method, actor } = call.frame
+    this.#urgent = call
     // A retry would create the actor anew, and hang it again.
     this.#killed =
       method === DELETE ? errorAnswer(killedForGood(actor)) : { kind: 'lost', why: 'the actor was killed' }
@@ -321,7 +321,7 @@ export class Activation {
   evict(answer: Answer, error: unknown): void {
     this.log.fail(error)
     this.#killed = answer
-    this.jobs.answerAll(answer)
+    this.pending.answerAll(answer)
     this.#send('evict')
   }
 
@@ -390,13 +390,13 @@ export class Activation {
     return { log, isSaved, mailbox: this.log.isLoaded && this.#answerOf(first) ? 'answer' : 'call' }
   }
 
-  get #first(): Job | undefined {
+  get #first(): PendingCall | undefined {
     if (this.#urgent?.isQueued === false) this.#urgent = undefined
-    return this.#urgent ?? this.jobs.first
+    return this.#urgent ?? this.pending.first
   }
 
-  #answerOf(job: Job): Answer | 'stand in' | undefined {
-    return isAdminCall(job.frame) ? undefined : answerWithoutObject(job, this.log.now, this.#init)
+  #answerOf(call: PendingCall): Answer | 'stand in' | undefined {
+    return isAdminCall(call.frame) ? undefined : answerWithoutObject(call, this.log.now, this.#init)
   }
 
   #perform(effect: Effect): void {
@@ -418,7 +418,7 @@ export class Activation {
       case 'callbacks':
         return void this.#answerCallbacks().catch(() => {}) // An eviction has answered them.
       case 'redirect':
-        for (const job of this.jobs.takeAll()) this.jobs.answer(job, MOVING)
+        for (const call of this.pending.takeAll()) this.pending.answer(call, MOVING)
         this.#copying?.reject(new MeshUnavailableError(`${this.entry.key} is moving`))
         this.#copying = undefined
         this.#converting?.abort(new MeshUnavailableError(`${this.entry.key} is moving`))
@@ -454,7 +454,7 @@ export class Activation {
       case 'answering':
         return this.#answer()
       case 'administering':
-        return carryOut(this.#first, { ...this.#init, log: this.log, jobs: this.jobs }, signal)
+        return carryOut(this.#first, { ...this.#init, log: this.log, pending: this.pending }, signal)
       case 'starting':
         invariant(this.#live === undefined, '[one-object]')
         return this.#activator.start(signal)
@@ -483,11 +483,11 @@ export class Activation {
   }
 
   #halt(): void {
-    const { jobs, entry } = this
+    const { pending, entry } = this
     const { mesh, reports } = this.#init.services
     const why = haltedByBug(entry.key, mesh.self)
-    jobs.answerAll({ kind: 'retry', why })
-    jobs.report(why)
+    pending.answerAll({ kind: 'retry', why })
+    pending.report(why)
     void reports.status(entry, this.log.now, '', why)
     this.#tellWakers()
   }
@@ -518,52 +518,52 @@ export class Activation {
 
   async #resolve(): Promise<undefined> {
     const { primary } = this.log.now!.taskQueue.prepared!
-    this.jobs.report(`it has voted in a transaction, and waits for the decision of ${primary}`)
+    this.pending.report(`it has voted in a transaction, and waits for the decision of ${primary}`)
     await this.#outcomes.resolved()
-    this.jobs.report('')
+    this.pending.report('')
   }
 
   async #answer(): Promise<undefined> {
-    const { jobs, log } = this
-    const answers = new Map<Job, Answer>()
-    for (let job = jobs.first; job !== undefined; job = jobs.first) {
-      const answer = this.#answerOf(job)
+    const { pending, log } = this
+    const answers = new Map<PendingCall, Answer>()
+    for (let call = pending.first; call !== undefined; call = pending.first) {
+      const answer = this.#answerOf(call)
       if (answer === undefined) break
-      const taken = jobs.next()!
+      const taken = pending.next()!
       if (answer !== 'stand in') answers.set(taken, this.#withAbsence(taken, answer))
       else this.#passToStandIn(taken)
     }
     // Another owner may have created or restarted the actor by now [durable-before-output].
     if (answers.size > 0) await log.confirmed()
     // A result may be that of a transaction whose participant has no host. Other calls, such as a restart, must not wait for it.
-    for (const [job, answer] of answers)
+    for (const [call, answer] of answers)
       if (answer.kind === 'result' && log.now?.taskQueue.decisions.length)
-        void this.#outcomes.delivered().then(() => jobs.answer(job, answer))
-      else jobs.answer(job, answer)
+        void this.#outcomes.delivered().then(() => pending.answer(call, answer))
+      else pending.answer(call, answer)
   }
 
   /** A transaction that has found no actor checks that again when it commits. */
-  #withAbsence({ frame }: Job, answer: Answer): Answer {
+  #withAbsence({ frame }: PendingCall, answer: Answer): Answer {
     if (frame.transaction === undefined || answer.kind !== 'error' || this.log.living) return answer
     const absent = { actor: frame.actor, found: 'absent', token: absenceOf(this.log.now), writes: 0 } as const
     return { ...answer, report: { participants: [absent], workMs: 0 } }
   }
 
   async #answerCallbacks(): Promise<void> {
-    const { jobs, log, entry } = this
+    const { pending, log, entry } = this
     const self = actorCaller(entry.key, entry.incarnation)
-    const callbacks = [...jobs.waiting].filter(({ frame }) => frame.id.caller === self)
+    const callbacks = [...pending.waiting].filter(({ frame }) => frame.id.caller === self)
     if (callbacks.length > 0) await log.confirmed() // [durable-before-output]
-    for (const job of callbacks) {
-      const answer = job.isQueued && this.#life.phase === 'ending' ? this.#answerOf(job) : undefined
-      if (answer === 'stand in') this.#passToStandIn(job)
-      else if (answer !== undefined) jobs.answer(job, answer)
+    for (const call of callbacks) {
+      const answer = call.isQueued && this.#life.phase === 'ending' ? this.#answerOf(call) : undefined
+      if (answer === 'stand in') this.#passToStandIn(call)
+      else if (answer !== undefined) pending.answer(call, answer)
     }
   }
 
-  #passToStandIn(job: Job): void {
-    const frame = { ...job.frame, absence: absenceOf(this.log.now) }
-    if (this.jobs.drop(job)) this.#init.standIn(frame, (answer) => tell(job, answer))
+  #passToStandIn(call: PendingCall): void {
+    const frame = { ...call.frame, absence: absenceOf(this.log.now) }
+    if (this.pending.drop(call)) this.#init.standIn(frame, (answer) => tell(call, answer))
   }
 
   #serve(): void {
@@ -625,19 +625,19 @@ export class Activation {
     this.#tellWakers()
     if (taskQueue.hasCommits) {
       const others = taskQueue.decisions.flatMap(({ participants }) => participants).join(', ')
-      this.jobs.report(
+      this.pending.report(
         `its deletion waits until ${others} can store a transaction. If their class is gone, start a host with it, or delete their type`,
       )
       await this.#outcomes.delivered() // [decision-stays-until-applied]
-      this.jobs.report('')
+      this.pending.report('')
     }
     signal.throwIfAborted()
-    this.jobs.hook = services.waits(entry.key)
-    await deliverLastSends(entry, log.now!, services.taskQueue, this.jobs.hook, signal)
+    this.pending.hook = services.waits(entry.key)
+    await deliverLastSends(entry, log.now!, services.taskQueue, this.pending.hook, signal)
     // Keep the dead letters of sends that failed to create the actor: they were never its data.
     if (log.now!.absence !== 'discarding') await services.taskQueue.eraseLetters(entry.key, signal)
     await log.writeTombstone(signal)
-    this.jobs.report('')
+    this.pending.report('')
     services.observers.tell(entry.key, 'hostingChanged')
     // A kept name that is freed has left before, and a provisional actor has never existed.
     if (endedAt === undefined && absence !== 'discarding')

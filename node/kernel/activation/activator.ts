@@ -28,10 +28,10 @@ import type { ActorModule } from './actor-module.ts'
 import type { Converter } from './converter.ts'
 import { afterFailure, clipped, forgiven, STEADY_MS } from './health.ts'
 import { convertFor, heldAnswer } from './held-work.ts'
-import type { Job, Jobs } from './jobs.ts'
 import { LiveActor } from './live-actor.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { actorHere } from './measured.ts'
+import type { PendingCall, PendingCalls } from './pending-calls.ts'
 import { type EndPoisonCheck, quarantineReason, START } from './poison-checks.ts'
 import type { HostServices } from './services.ts'
 import { TakenBack } from './shard-reports.ts'
@@ -52,7 +52,7 @@ export interface ActivatorInit {
   readonly services: HostServices
   readonly modules: readonly ActorModule[]
   readonly log: ActivationLog
-  readonly jobs: Jobs
+  readonly pending: PendingCalls
   readonly converter: Converter
   readonly delegate: LiveActorInit['delegate'] & {
     readonly live: LiveActor | undefined
@@ -68,7 +68,7 @@ interface Failure {
   /** Its thread was ended to stop cancelled work, which counts as no failure. */
   readonly wasCancelled?: boolean
   /** The call for which a new actor was being made. */
-  readonly creator?: Job | undefined
+  readonly creator?: PendingCall | undefined
   /** For a creator that waits for another release. */
   readonly answer?: Answer
 }
@@ -103,10 +103,10 @@ export class Activator {
 
   /** Rejects only if the signal is aborted. */
   async start(signal: AbortSignal): Promise<'failed' | undefined> {
-    const { services, log, jobs } = this.#init
+    const { services, log, pending } = this.#init
     const since = services.clock.now()
     const { living } = log
-    const creator = living ? undefined : jobs.first
+    const creator = living ? undefined : pending.first
     const entry = living ? log.entry : log.nextEntry()
     let what: Failure['what'] = 'its constructor'
     let endPoisonCheck: EndPoisonCheck | undefined
@@ -172,7 +172,7 @@ export class Activator {
 
   /** Counts the failure, reports it to waiting callers, and resolves when the next attempt may begin. */
   async pause(signal: AbortSignal): Promise<undefined> {
-    const { info, services, log, jobs } = this.#init
+    const { info, services, log, pending } = this.#init
     const { entry, living } = log
     const { what, cause, isUnfit, wasCancelled, creator, answer } = this.#failure!
     this.#failure = undefined
@@ -188,10 +188,10 @@ export class Activator {
     if (creator && (what === 'its constructor' || isUsedUp || hasDeletedItself)) {
       this.#streak = undefined
       await log.confirmed()
-      if (!signal.aborted) jobs.answer(creator, answer ?? refusal(notCreated(entry.key, cause)))
+      if (!signal.aborted) pending.answer(creator, answer ?? refusal(notCreated(entry.key, cause)))
       return
     }
-    jobs.report(`${cause} (on ${services.mesh.self})`)
+    pending.report(`${cause} (on ${services.mesh.self})`)
     const shown = clipped(cause)
     if (living !== undefined && !isEnding(living) && !isUnfit)
       this.#record(afterFailure(living.taskQueue.health, entry.key, info, shown))
@@ -209,19 +209,19 @@ export class Activator {
 
   /** If this start may have crashed earlier hosts, backs off and registers it for a poison check (poison-checks.ts). */
   async #clearance(entry: ActorEntry, check: () => void): Promise<EndPoisonCheck | undefined> {
-    const { info, services, log, jobs } = this.#init
+    const { info, services, log, pending } = this.#init
     const { poisonChecks, clock, warn } = services
     const pauseMs = CRASH_PAUSE_MS * Math.min(2, (entry.crashes ?? 0) - FREE_CRASHES)
     if (pauseMs > 0 && log.wasLost) {
-      jobs.report(`its host was lost again and again; it is started in ${pauseMs} ms`)
+      pending.report(`its host was lost again and again; it is started in ${pauseMs} ms`)
       await sleep(clock, pauseMs)
     }
     // With `ownState`, each call that throws restarts the object without a record, so the last record proves nothing.
     // Nor does a passivation leave a record, after which `onActivate` has run with a state that it had never seen.
     // A constructor can have run there only for work that now comes again.
     const isForNewCalls =
-      jobs.first !== undefined &&
-      !Iterator.from(jobs.waiting).some(({ frame }) => mayBeRetry(entry, services, frame))
+      pending.first !== undefined &&
+      !Iterator.from(pending.waiting).some(({ frame }) => mayBeRetry(entry, services, frame))
     const mayHaveRestarted =
       info.ownState || (!log.wasAwake && (info.hooks.has('onActivate') || !isForNewCalls))
     const wasServing = log.endedWithCall && !mayHaveRestarted
@@ -230,7 +230,7 @@ export class Activator {
       const end = await poisonChecks.begin(entry, START)
       if (end !== undefined) return end
       const why = quarantineReason(entry, START)
-      jobs.report(why)
+      pending.report(why)
       if (looks === 0) warn(entry, 'an actor waits', new Error(why))
       await sleep(clock, QUARANTINE_POLL_MS)
     }
@@ -239,13 +239,13 @@ export class Activator {
 
   /** [downgrade-is-final]. The shard moves as soon as a host has the older class. */
   async #awaitOwnClass({ key }: ActorEntry, signal: AbortSignal): Promise<void> {
-    const { info, services, jobs } = this.#init
+    const { info, services, pending } = this.#init
     for (; ; await sleep(services.clock, QUARANTINE_POLL_MS)) {
       signal.throwIfAborted()
       const { registry } = services.mesh
       const shard = registry!.shards.of(key)
       if (shard === undefined || !awaitsOlderClass(registry!, shard, info.version)) return
-      jobs.report(new TakenBack(info.name, info.version).message)
+      pending.report(new TakenBack(info.name, info.version).message)
     }
   }
 
@@ -296,14 +296,14 @@ export class Activator {
   }
 
   #liveActor(entry: ActorEntry, executor: Executor, log: ActorLog, restored: boolean): LiveActor {
-    const { info, services, modules, log: stored, jobs, delegate } = this.#init
+    const { info, services, modules, log: stored, pending, delegate } = this.#init
     const init: LiveActorInit = {
       entry,
       info,
       executor,
       log,
       journal: stored.side,
-      jobs,
+      pending,
       services,
       restored,
       delegate,
@@ -327,7 +327,7 @@ export class Activator {
   }
 
   #ready(live: LiveActor, since: number, signal: AbortSignal): void {
-    const { services, log, jobs, delegate } = this.#init
+    const { services, log, pending, delegate } = this.#init
     signal.throwIfAborted()
     live.executor.check()
     const isDiscarded = live.log.absence === 'discarding' && !live.restored
@@ -337,7 +337,7 @@ export class Activator {
     const { entry } = log
     const { restored } = live
     this.#servedAt = services.clock.now()
-    jobs.report('')
+    pending.report('')
     this.#report(entry, live.log)
     if (live.log.taskQueue.health.failures > 0)
       services.clock.setTimer(STEADY_MS, () => {

@@ -21,7 +21,7 @@ import type { ActivationLog } from './activation-log.ts'
 import { rememberedAnswer } from './answered-calls.ts'
 import { claimsFor, takeClaims } from './guarded-changes.ts'
 import { afterFailure, forgiven } from './health.ts'
-import type { Job, Jobs } from './jobs.ts'
+import type { PendingCall, PendingCalls } from './pending-calls.ts'
 import { quarantinedError, workOf } from './poison-checks.ts'
 import type { HostServices } from './services.ts'
 import { lineOfRestore } from './step-keys.ts'
@@ -41,18 +41,22 @@ interface Parts {
   readonly info: TypeInfo
   readonly services: HostServices
   readonly log: ActivationLog
-  readonly jobs: Jobs
+  readonly pending: PendingCalls
 }
 
 /** Takes the admin call one step further: writes its record, or answers it. */
-export async function carryOut(job: Job | undefined, parts: Parts, signal: AbortSignal): Promise<undefined> {
-  const { log, jobs, services } = parts
+export async function carryOut(
+  call: PendingCall | undefined,
+  parts: Parts,
+  signal: AbortSignal,
+): Promise<undefined> {
+  const { log, pending, services } = parts
   // A killed object may have deleted its actor, or prepared a transaction. That comes first.
-  if (job === undefined || isEnding(log.now) || log.now?.taskQueue.prepared || !jobs.mayRun(job)) return
-  let answer: Answer | undefined = rememberedAnswer(log.now, job.frame)?.answer
+  if (call === undefined || isEnding(log.now) || log.now?.taskQueue.prepared || !pending.mayRun(call)) return
+  let answer: Answer | undefined = rememberedAnswer(log.now, call.frame)?.answer
   if (answer === undefined)
     try {
-      await record(job, parts, signal)
+      await record(call, parts, signal)
       await services.reports.administered(log.entry, log.now)
       return
     } catch (error) {
@@ -60,68 +64,68 @@ export async function carryOut(job: Job | undefined, parts: Parts, signal: Abort
       answer = refusal(error)
     }
   await log.confirmed()
-  jobs.answer(job, answer)
+  pending.answer(call, answer)
 }
 
-async function record(job: Job, parts: Parts, signal: AbortSignal): Promise<void> {
+async function record(call: PendingCall, parts: Parts, signal: AbortSignal): Promise<void> {
   const { log, info } = parts
-  const { method, actor } = job.frame
-  const { force, keepName } = optionsOfAdminCall(job.frame)
+  const { method, actor } = call.frame
+  const { force, keepName } = optionsOfAdminCall(call.frame)
   const { now, living } = log
   const { quota } = parts.services.mesh
   if (quota.isSuperseded) throw quota.error() // [superseded-mesh-takes-no-writes]
   if (isTaken(now) && (method === DELETE || (method === RESTART && force && living !== undefined))) {
     const action = method === RESTART ? 'kill' : keepName ? 'stop' : 'delete'
-    await parts.services.reports.audit(action, job.frame) // [audit-before-record]
+    await parts.services.reports.audit(action, call.frame) // [audit-before-record]
     signal.throwIfAborted()
-    if (!job.isQueued) return // It was cancelled.
+    if (!call.isQueued) return // It was cancelled.
   }
   if (method === DELETE) {
     // If the actor was deleted while this call waited, the call succeeds too.
-    const isMeant = living !== undefined || now?.absence === 'stopped' || job.arrivedAt <= log.endedAt
+    const isMeant = living !== undefined || now?.absence === 'stopped' || call.arrivedAt <= log.endedAt
     if (!isMeant) throw noSuchActor(actor)
-    return commit(job, now!, endOf(now!, keepName))
+    return commit(call, now!, endOf(now!, keepName))
   }
   if (living === undefined && method === RESTART) {
     if (now?.absence !== 'stopped') throw noSuchActor(actor)
     throw new BadInputError(wasStopped(actor).message)
   }
-  if (method !== RESTART) return restore(job, parts, signal)
+  if (method !== RESTART) return restore(call, parts, signal)
   const { health } = living!.taskQueue
   const isKill = force && health.haltedBy === ''
   const killed = { ...health, kills: health.kills + 1 }
-  commit(job, living!, [['health', isKill ? afterFailure(killed, actor, info, '') : forgiven(health)]])
+  commit(call, living!, [['health', isKill ? afterFailure(killed, actor, info, '') : forgiven(health)]])
 }
 
 /** A restore runs `migrate`, the constructor and the guards on the state that it brings, so it can be poison. */
-async function restore(job: Job, parts: Parts, signal: AbortSignal): Promise<void> {
-  const [{ poisonChecks }, { entry }, { frame }] = [parts.services, parts.log, job]
+async function restore(call: PendingCall, parts: Parts, signal: AbortSignal): Promise<void> {
+  const [{ poisonChecks }, { entry }, { frame }] = [parts.services, parts.log, call]
   if (!frame.lost && poisonChecks.lostWith(entry, () => workOf(frame)) === 0)
-    return restoreNow(job, parts, signal)
+    return restoreNow(call, parts, signal)
   const endPoisonCheck = await poisonChecks.begin(entry, workOf(frame))
   if (endPoisonCheck === undefined) throw quarantinedError(entry, workOf(frame))
-  await restoreNow(job, parts, signal).finally(() => endPoisonCheck())
+  await restoreNow(call, parts, signal).finally(() => endPoisonCheck())
 }
 
-async function restoreNow(job: Job, parts: Parts, signal: AbortSignal): Promise<void> {
+async function restoreNow(call: PendingCall, parts: Parts, signal: AbortSignal): Promise<void> {
   const { log, services } = parts
   const { entry } = log
   if (services.mesh.quota.isFull) throw services.mesh.quota.error()
-  const replacement = await replacementIn(job.frame, { ...parts, entry })
+  const replacement = await replacementIn(call.frame, { ...parts, entry })
   const { mayReplace } = replacement
   if (mayReplace === false && isTaken(log.now))
     throw new MeshError(EXISTS, `${entry.key} exists already`, { executed: 'no' })
   // An actor keeps its own arguments, unless they are for another version of its constructor.
-  const keepsInit = log.living?.version === parts.info.version && job.frame.method !== IMPORT
+  const keepsInit = log.living?.version === parts.info.version && call.frame.method !== IMPORT
   const stored = keepsInit ? { ...replacement.stored, init: log.living.init } : replacement.stored
   const patches = encodeWithin(services, replacing(stored.state))
   // First, so that no older class becomes the owner of this state [owner-can-read-state].
   await services.reports.announce(entry, stored.version, signal)
-  const isWanted = (): boolean => !signal.aborted && job.isQueued && services.clock.now() < job.deadline
+  const isWanted = (): boolean => !signal.aborted && call.isQueued && services.clock.now() < call.deadline
   const claimant = { isWanted, isPatient: false, partners: replacement.partners }
   const present = log.living?.absence ? undefined : log.living
   const before = present && (present.version === parts.info.version ? present.state : 'unreadable')
-  const claims = claimsFor({ ...parts, entry }, job.frame, { before, after: stored.state })
+  const claims = claimsFor({ ...parts, entry }, call.frame, { before, after: stored.state })
   const endClaim = await takeClaims(claims, claimant)
   try {
     endTrial(replacement)
@@ -130,13 +134,18 @@ async function restoreNow(job: Job, parts: Parts, signal: AbortSignal): Promise<
       await log.written() // [tombstone-before-next-life]
     }
     signal.throwIfAborted()
-    if (job.isQueued) replace(job, parts, { ...replacement, stored }, patches) // Otherwise it was cancelled.
+    if (call.isQueued) replace(call, parts, { ...replacement, stored }, patches) // Otherwise it was cancelled.
   } finally {
     endClaim?.(log.now)
   }
 }
 
-function replace(job: Job, { log, services }: Parts, replacement: Replacement, patches: Uint8Array): void {
+function replace(
+  call: PendingCall,
+  { log, services }: Parts,
+  replacement: Replacement,
+  patches: Uint8Array,
+): void {
   const { entry } = log
   const { stored, label } = replacement
   const target = log.living ?? log.begin(log.fresh(log.nextEntry(), stored, patches.length))
@@ -152,7 +161,7 @@ function replace(job: Job, { log, services }: Parts, replacement: Replacement, p
     ['health', forgiven(target.taskQueue.health)] as const,
   ]
   const line = lineOfRestore(target, services)
-  commit(job, target, changes, label, target.state === stored.state ? undefined : patches, line)
+  commit(call, target, changes, label, target.state === stored.state ? undefined : patches, line)
   void services.reports.fit(entry)
   services.observers.tell(entry.key, 'hostingChanged') // The restore may have created the actor.
   services.observers.tell(entry.key, 'invalidated')
@@ -160,7 +169,7 @@ function replace(job: Job, { log, services }: Parts, replacement: Replacement, p
 
 /** [admin-call-is-a-record] */
 function commit(
-  { frame }: Job,
+  { frame }: PendingCall,
   log: ActorLog,
   changes: readonly TaskQueueChange[],
   label = `${frame.method} `,

@@ -52,9 +52,9 @@ import { mayCreate } from './absent.ts'
 import type { Execution, Later } from './execution.ts'
 import { takeClaims } from './guarded-changes.ts'
 import type { EndClaim } from './guards.ts'
-import type { Job } from './jobs.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import type { OutputGate } from './output-gate.ts'
+import type { PendingCall } from './pending-calls.ts'
 import { endOf, optionsOfAdminCall } from './system-calls.ts'
 import { Tentative } from './tentative.ts'
 
@@ -69,7 +69,7 @@ export interface BranchParts extends LiveActorInit {
   readonly taskQueue: TaskQueueRunner
   readonly gate: OutputGate
   /** Runs a call that has its turn, unless it was answered before or is quarantined. */
-  readonly run: (job: Job) => Later
+  readonly run: (call: PendingCall) => Later
   /** Calls that were held may have their turns. */
   readonly pump: () => void
   /** False once the object has begun to stop. */
@@ -86,15 +86,15 @@ export class Branch {
   readonly #token: string
   readonly #found: Participant['found']
   /** Stands for the branch among the actor's calls, so that moves and `mesh explain` see it. */
-  readonly #turn: Job
+  readonly #turn: PendingCall
   readonly #unlock: () => void
   #phase: 'open' | 'voting' | 'prepared' | 'ended' = 'open'
   /** The one call that may change the actor now. */
-  #writer: Job | undefined
+  #writer: PendingCall | undefined
   /** The changes of the task queue that its method has made so far. */
   #writerTasks: TaskQueueDraft | undefined
   /** All methods that have run here, or still do. */
-  readonly #runs = new Map<Job, TransactionCalls>()
+  readonly #runs = new Map<PendingCall, TransactionCalls>()
   /** For copies of a call that the network delivers late. */
   readonly #answers = new Map<string, Answer>()
   /** The number of calls that were taken from the mailbox, and are not over. */
@@ -108,7 +108,7 @@ export class Branch {
 
   /** `frame`: its first call. `waits`: those of the coordinator, if this actor is the root. */
   constructor(parts: BranchParts, attempt: Attempt, frame: CallFrame, waits?: Waits) {
-    const { entry, log, jobs, services, execution } = parts
+    const { entry, log, pending, services, execution } = parts
     const { promise, resolve } = Promise.withResolvers<void>()
     const { by, n, root = OF_APP } = attempt
     const id = { caller: by, n, path: LOCK }
@@ -119,7 +119,14 @@ export class Branch {
     this.#token = frame.absence ?? services.coordinator.steps.uniqueName()
     this.#found = isStandIn(entry) ? 'absent' : log.absence ? 'provisional' : 'present'
     this.#unlock = resolve
-    this.#turn = jobs.hold({ ...frame, id, method: LOCK, args: NO_ARGUMENTS, chain: [root], key: undefined })
+    this.#turn = pending.hold({
+      ...frame,
+      id,
+      method: LOCK,
+      args: NO_ARGUMENTS,
+      chain: [root],
+      key: undefined,
+    })
     this.#turn.lock = attempt.root ? { root: `${root}.${attempt.method}` } : {}
     this.#turn.waits = waits ?? services.waits(entry.key)
     // A deadlock with plain calls leads through this lock to the coordinator.
@@ -159,13 +166,13 @@ export class Branch {
     this.#timer = clock.setTimer(pause.next(), () => {
       if (isGone(this.attempt.by) || clock.now() >= until) return this.abortUnlessPrepared()
       this.#watch(pause, until)
-      const [oldest] = this.#parts.jobs.joining.filter(({ frame }) => !this.has(frame))
+      const [oldest] = this.#parts.pending.joining.filter(({ frame }) => !this.has(frame))
       this.#askCoordinator(oldest !== undefined && this.#yieldsTo(oldest))
     })
   }
 
   /** [wound-wait]. An equal age is that of a later attempt. */
-  #yieldsTo({ frame }: Job): boolean {
+  #yieldsTo({ frame }: PendingCall): boolean {
     return compareAges(frame.transaction!, this.attempt) <= 0
   }
 
@@ -181,42 +188,42 @@ export class Branch {
   }
 
   /** A call of some transaction has come into the mailbox. */
-  arrived(job: Job): void {
-    if (this.has(job.frame)) this.#pump()
-    else if (this.#phase === 'open' && this.#yieldsTo(job)) this.#askCoordinator(true)
+  arrived(call: PendingCall): void {
+    if (this.has(call.frame)) this.#pump()
+    else if (this.#phase === 'open' && this.#yieldsTo(call)) this.#askCoordinator(true)
   }
 
   // The calls
 
   /** Runs a call that has left the mailbox. */
-  take(job: Job): void {
-    const { jobs, services, run } = this.#parts
-    const known = this.#answers.get(job.name)
-    if (known !== undefined) jobs.answer(job, known)
-    else void this.within(job, () => services.turns.take(() => run(job)))
+  take(call: PendingCall): void {
+    const { pending, services, run } = this.#parts
+    const known = this.#answers.get(call.name)
+    if (known !== undefined) pending.answer(call, known)
+    else void this.within(call, () => services.turns.take(() => run(call)))
   }
 
   /** Does the work of a call, or of the root. Meanwhile, no other write of the attempt begins. */
-  async within(job: Job, work: () => unknown): Promise<void> {
-    if (!this.#isRead(job.frame)) this.#writer = job
+  async within(call: PendingCall, work: () => unknown): Promise<void> {
+    if (!this.#isRead(call.frame)) this.#writer = call
     this.#busy++
     try {
       await work()
     } finally {
       this.#busy--
-      if (this.#writer === job) this.#writer = undefined
+      if (this.#writer === call) this.#writer = undefined
       this.#pump()
     }
   }
 
   #pump(): void {
-    const { jobs } = this.#parts
-    const mayBegin = ({ frame }: Job): boolean =>
+    const { pending } = this.#parts
+    const mayBegin = ({ frame }: PendingCall): boolean =>
       this.has(frame) && (this.#writer === undefined || this.#isRead(frame))
-    const job = this.#phase === 'open' ? jobs.joining.find(mayBegin) : undefined
-    if (job !== undefined) {
-      jobs.dequeue(job)
-      this.take(job)
+    const call = this.#phase === 'open' ? pending.joining.find(mayBegin) : undefined
+    if (call !== undefined) {
+      pending.dequeue(call)
+      this.take(call)
       this.#pump()
     }
     // A stand-in is no lock. The vote finds out whether the actor is still absent.
@@ -228,9 +235,9 @@ export class Branch {
   }
 
   /** Runs a nested call, and answers it at once: the vote will wait for all that the answer depends on. */
-  async join(job: Job): Promise<void> {
-    const { entry, jobs, services } = this.#parts
-    const { frame } = job
+  async join(call: PendingCall): Promise<void> {
+    const { entry, pending, services } = this.#parts
+    const { frame } = call
     const calls = new TransactionCalls({
       steps: services.coordinator.steps,
       attempt: frame.transaction!,
@@ -238,19 +245,19 @@ export class Branch {
       seed: () => seedOf(frame),
       waits: services.waits(entry.key),
     })
-    job.cancellation.listen(() => calls.fail(CONFLICT))
-    const outcome = await this.perform(job, calls, job.arrivedAt + frame.leftMs * NESTED_SHARE)
+    call.cancellation.listen(() => calls.fail(CONFLICT))
+    const outcome = await this.perform(call, calls, call.arrivedAt + frame.leftMs * NESTED_SHARE)
     const answer = outcome ? answerOf(outcome, calls) : failed(calls.failure!, calls)
-    this.#answers.set(job.name, answer)
-    jobs.answer(job, answer)
+    this.#answers.set(call.name, answer)
+    pending.answer(call, answer)
   }
 
   /** Runs the call on the tentative state, and adds its change to that. Resolves with undefined if the attempt has failed. */
-  async perform(job: Job, calls: TransactionCalls, deadline: number): Promise<Outcome | undefined> {
-    const { entry, log, taskQueue, execution, jobs, services } = this.#parts
+  async perform(call: PendingCall, calls: TransactionCalls, deadline: number): Promise<Outcome | undefined> {
+    const { entry, log, taskQueue, execution, pending, services } = this.#parts
     const { changes } = this
-    const { frame, alarm } = job
-    this.#runs.set(job, calls)
+    const { frame, alarm } = call
+    this.#runs.set(call, calls)
     if (this.#phase !== 'open') calls.fail(CONFLICT)
     let [outcome, writes]: [Outcome | undefined, number] = [undefined, 0]
     try {
@@ -260,7 +267,7 @@ export class Branch {
       if (draft) this.#writerTasks = draft
       const [base, scope] = [changes.version, calls.begin(deadline)]
       const own = this.#withoutMethod(frame, calls, draft?.changes)
-      outcome = own ?? (await execution.runJoined(job, { calls, base, stored, draft, scope }))
+      outcome = own ?? (await execution.runJoined(call, { calls, base, stored, draft, scope }))
       if (this.#phase !== 'open') calls.fail(CONFLICT) // A call of a lost run may return after the vote [vote-proves-lock].
       if (outcome && calls.uncatchable && !('error' in outcome)) throw calls.uncatchable.error
       const done = outcome && 'result' in outcome && !calls.failure ? outcome : undefined
@@ -269,16 +276,16 @@ export class Branch {
         const bytes = done.patches?.length ?? 0
         if (services.backlog.isFullFor(bytes + this.#turn.heldBytes)) throw hostIsFull(entry.key)
         changes.add(frame, done.patches, draft.changes, (ms) => {
-          job.costMs += ms
+          call.costMs += ms
         })
-        jobs.addBytes(this.#turn, HELD_PER_CHANGE * bytes)
+        pending.addBytes(this.#turn, HELD_PER_CHANGE * bytes)
         writes = 1
       }
     } catch (error) {
       if (error instanceof TransactionLimitError) calls.fail(fatal(error))
       outcome = { error: toFrame(error) }
     }
-    if (this.#writer === job) this.#writerTasks = undefined
+    if (this.#writer === call) this.#writerTasks = undefined
     calls.add(this.participant(writes))
     return calls.failure ? undefined : outcome
   }
@@ -409,18 +416,18 @@ export class Branch {
   /** Frees the turn, and writes nothing. A prepared entry stays in the log. */
   end(isCommitted: boolean): void {
     if (this.isOver) return
-    const { log, jobs, delegate } = this.#parts
+    const { log, pending, delegate } = this.#parts
     if (this.#phase === 'prepared') delegate.preparedChanged()
     this.#phase = 'ended'
     this.#timer?.cancel()
     this.#stopWaiting?.()
     this.#tellAborted?.(false)
     this.#endClaim?.(log) // [intent-outlasts-write]
-    for (const [job, calls] of this.#runs) {
+    for (const [call, calls] of this.#runs) {
       calls.isCommitted = isCommitted
-      if (job.runsSince !== undefined) calls.fail(CONFLICT)
+      if (call.runsSince !== undefined) calls.fail(CONFLICT)
     }
-    jobs.drop(this.#turn)
+    pending.drop(this.#turn)
     this.#unlock()
   }
 }

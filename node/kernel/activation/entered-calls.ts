@@ -32,9 +32,9 @@ import { causeOf, deadLetter, withdrawLetter } from '../task-queue/failed-work.t
 import { FINISH_MS, Finisher, type Receive } from '../task-queue/finisher.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { errorIdOf, isFromTaskQueue, isSend } from './callers.ts'
-import type { Job } from './jobs.ts'
 import { errorKeyOf, expiryOf } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
+import type { PendingCall } from './pending-calls.ts'
 import { lineOfStepCall } from './step-keys.ts'
 
 /** What the end of such a write adds to the log. */
@@ -102,21 +102,21 @@ export class EnteredCalls {
   }
 
   /** Call this before the method can take task numbers, which must not be below the low-water mark of its calls. */
-  scopeOf(job: Job, goesOn: () => boolean, isGivenUp: () => boolean): Partial<CallScopeInit> {
+  scopeOf(call: PendingCall, goesOn: () => boolean, isGivenUp: () => boolean): Partial<CallScopeInit> {
     const { log, services } = this.#init
-    const { frame } = job
+    const { frame } = call
     const { key } = frame
     const entry = this.entryOf(frame)
     const ofStep = entry?.ofStep ?? frame.ofStep
     const { n, lowWaterMark } = this.#taskQueue.numberOf(entry) // [enqueue-before-calling-out]
-    const deadline = key ? Math.max(job.deadline, services.clock.now() + FINISH_MS) : job.deadline
+    const deadline = key ? Math.max(call.deadline, services.clock.now() + FINISH_MS) : call.deadline
     const seed = (): Seed => entry?.seed ?? seedOf(frame)
     const takeover = this.#takeover(entry)
     const gate = async (): Promise<void> => {
       if (!goesOn()) return
-      job.fullDisk?.enter()
-      job.isEntered = true // [enqueued-call-finishes]
-      job.deadline = Math.max(job.deadline, deadline)
+      call.fullDisk?.enter()
+      call.isEntered = true // [enqueued-call-finishes]
+      call.deadline = Math.max(call.deadline, deadline)
       const changes = [this.#entry(frame, n, seed()), ...takeover]
       await this.#taskQueue.record(changes, () => log.commitTaskQueue(changes)) // the commit also proves ownership
     }
@@ -132,7 +132,7 @@ export class EnteredCalls {
       deadline,
       gate,
       // A run that ends without a record may be repeated by this very object [interrupted-call-keeps-number].
-      isOver: () => !goesOn() && (!job.isRecorded || isGivenUp()),
+      isOver: () => !goesOn() && (!call.isRecorded || isGivenUp()),
     }
   }
 
@@ -170,7 +170,7 @@ export class EnteredCalls {
   }
 
   /** [keyed-write-once], [step-calls-finish] */
-  returned({ frame }: Job, result: Uint8Array): Ending {
+  returned({ frame }: PendingCall, result: Uint8Array): Ending {
     const { key, lowWaterMarks } = frame
     const entry = this.entryOf(frame)
     const { log, services } = this.#init
@@ -183,9 +183,9 @@ export class EnteredCalls {
     }
   }
 
-  /** Carries out the rule for a run that has not returned. `hearer` waits for its error. Undefined if it needs no record. */
-  threw(job: Job, rule: Rule, error: ErrorFrame, hearer = job.frame): Ending | undefined {
-    const { frame, resumedBy, replies, cancellation } = job
+  /** Carries out the rule for a run that has not returned. `waitingCaller` waits for its error. Undefined if it needs no record. */
+  threw(call: PendingCall, rule: Rule, error: ErrorFrame, waitingCaller = call.frame): Ending | undefined {
+    const { frame, resumedBy, replies, cancellation } = call
     const { record, retry } = rule
     const { key, lowWaterMarks } = frame
     const entry = this.entryOf(frame)
@@ -197,7 +197,7 @@ export class EnteredCalls {
     if (entry === undefined) return key && record === 'error' ? lineFor(key) : undefined // It has called nobody.
     if (retry === 'finish') this.finisher.postpone(entry)
     if (record === 'nothing') return undefined
-    if (key && record === 'error for ID') return lineFor(errorKeyOf(hearer, key))
+    if (key && record === 'error for ID') return lineFor(errorKeyOf(waitingCaller, key))
     if (key?.isSession && record === 'error') return lineFor(key) // Its client will ask for it.
     const isUnheard =
       isFromTaskQueue(frame.id) || (resumedBy && replies.size === 0 && !cancellation.isCancelled)

@@ -70,9 +70,9 @@ import { checkCall, checkChange } from './guarded-changes.ts'
 import type { Guard } from './guards.ts'
 import { convertFor, heldAnswer } from './held-work.ts'
 import { type Hook, type HookChange, type HookControl, runHook } from './hooks.ts'
-import { hasCaller, isComputation, type Job } from './jobs.ts'
 import { RunMeter } from './measured.ts'
 import { type Gate, once } from './output-gate.ts'
+import { hasCaller, isComputation, type PendingCall } from './pending-calls.ts'
 import { blamedFor } from './poison-checks.ts'
 import { type ProgressParts, resume, saveProgress } from './progress.ts'
 import { earlierTries } from './reruns.ts'
@@ -125,11 +125,11 @@ export interface ExecutionInit extends ProgressParts {
   readonly modules: readonly ActorModule[]
   readonly answeredCalls: AnsweredCalls
   /** Runs a call that belongs to a transaction, or is one. */
-  readonly transact: (job: Job) => Later
+  readonly transact: (call: PendingCall) => Later
   /** Does the work in a turn of its own, unless the object stops first. */
   readonly inTurn: (work: () => void) => void
   /** Takes a read back, as if it had just arrived. */
-  readonly readAgain: (job: Job) => void
+  readonly readAgain: (call: PendingCall) => void
   /** Called whenever a method has returned. */
   readonly returned: () => void
   readonly stateChanged: () => void
@@ -196,31 +196,31 @@ export class Execution {
   }
 
   /** [large-answers-are-bounded]. Work that has begun, or that no caller would repeat, always runs. */
-  lacksRoomFor(job: Job): boolean {
-    const { method, id, system, transaction, dropsResult } = job.frame
+  lacksRoomFor(call: PendingCall): boolean {
+    const { method, id, system, transaction, dropsResult } = call.frame
     if (dropsResult || !this.#largeMethods?.has(method)) return false
-    if (system || transaction || !hasCaller(job) || isSend(id) || this.#hasEntered(job)) return false
-    const { log, info, jobs, services } = this.#init
+    if (system || transaction || !hasCaller(call) || isSend(id) || this.#hasEntered(call)) return false
+    const { log, info, pending, services } = this.#init
     if (isForRuntime(info.name)) return false
-    if (services.backlog.isFull && jobs.size > 1) return true
+    if (services.backlog.isFull && pending.size > 1) return true
     return !info.readOnly.has(method) && rememberedBytes(log, id.caller) >= services.limits.pendingBytes / 4
   }
 
   /** A failure ends only this call, and the next one runs [failure-ends-one-call]. */
-  run(job: Job): Later {
+  run(call: PendingCall): Later {
     const { log, isOver, info, lost, gate } = this.#init
     const { sequence } = log
     const failed = (error: unknown): void => {
       if (isOver() || error instanceof ExecutorLost) return // the activation answers the callers
-      if (job.isRecorded) lost(`it failed: ${textOf(error)}`)
+      if (call.isRecorded) lost(`it failed: ${textOf(error)}`)
       else {
-        const explained = toFrame(explain(info, job.frame.method, error))
-        this.#threw(job, explained, sequence, once(gate.confirmed(sequence)))
+        const explained = toFrame(explain(info, call.frame.method, error))
+        this.#threw(call, explained, sequence, once(gate.confirmed(sequence)))
       }
     }
     try {
-      const later = this.#begin(job)?.catch(failed)
-      return this.#guards.length === 0 ? later : later?.finally(() => job.endClaim?.(log))
+      const later = this.#begin(call)?.catch(failed)
+      return this.#guards.length === 0 ? later : later?.finally(() => call.endClaim?.(log))
     } catch (error) {
       failed(error)
       return undefined
@@ -265,7 +265,7 @@ export class Execution {
   }
 
   /** [earlier-tries-are-stored]. Call it before you rely on the number of the call's own record. */
-  recordEarlierTries({ frame }: Job): void {
+  recordEarlierTries({ frame }: PendingCall): void {
     if (frame.id.path === '') return
     const { log } = this.#init
     for (const tried of earlierTries(log, frame))
@@ -273,27 +273,27 @@ export class Execution {
   }
 
   /** Counts a transaction's lock as a running write, until `ended`. */
-  async occupy(turn: Job, ended: Promise<void>): Promise<void> {
+  async occupy(turn: PendingCall, ended: Promise<void>): Promise<void> {
     await this.#busy(() => ended, turn, true)
   }
 
   /** Runs a method of a transaction, and records nothing. Undefined if the attempt has failed. */
-  async runJoined(job: Job, joined: Joined): Promise<Outcome | undefined> {
+  async runJoined(call: PendingCall, joined: Joined): Promise<Outcome | undefined> {
     const { log, gate } = this.#init
     const { base, draft, calls } = joined
     const kind = draft ? 'write' : 'read'
-    const outcome = await this.#execute(kind, job, base, () => gate.confirmed(log.sequence), draft, joined)
+    const outcome = await this.#execute(kind, call, base, () => gate.confirmed(log.sequence), draft, joined)
     return calls.failure ? undefined : outcome
   }
 
   /** Records and answers the call of a transaction, like one whose method had that outcome. */
-  conclude(job: Job, outcome: Outcome, changes: readonly TaskQueueChange[] = [], method = ''): void {
+  conclude(call: PendingCall, outcome: Outcome, changes: readonly TaskQueueChange[] = [], method = ''): void {
     const { info, log, gate, isOver } = this.#init
-    job.calls = callsOf(job.frame, this.#kindOf(job)) // It leaves no call half done.
+    call.nested = callsOf(call.frame, this.#kindOf(call)) // It leaves no call half done.
     if (isOver()) return
-    if ('result' in outcome && info.readOnly.has(job.frame.method) && !job.alarm)
-      this.#answer(job, { kind: 'result', result: outcome.result }, once(gate.confirmed(log.sequence)))
-    else this.#hasWritten(job, log.sequence, outcome, changes, job.frame.system && `#transaction ${method}`)
+    if ('result' in outcome && info.readOnly.has(call.frame.method) && !call.alarm)
+      this.#answer(call, { kind: 'result', result: outcome.result }, once(gate.confirmed(log.sequence)))
+    else this.#hasWritten(call, log.sequence, outcome, changes, call.frame.system && `#transaction ${method}`)
   }
 
   /** Applies the change that a transaction has prepared. */
@@ -303,62 +303,67 @@ export class Execution {
     this.#init.executor.notify(false)
   }
 
-  #begin(job: Job): Later {
-    const { info, log, jobs, transact } = this.#init
+  #begin(call: PendingCall): Later {
+    const { info, log, pending, transact } = this.#init
     // The repeat of a half-done call may come from the release that has begun it.
-    const begun = this.#entryOf(job)
-    if (begun && !begun.isInterrupted) job.frame = { ...job.frame, args: begun.args, version: begun.version }
-    if (needsConversion(info, job.frame.version) && !this.#convert(job)) return undefined
-    const { frame, alarm } = job
-    if (frame.transaction) return transact(job)
+    const begun = this.#entryOf(call)
+    if (begun && !begun.isInterrupted)
+      call.frame = { ...call.frame, args: begun.args, version: begun.version }
+    if (needsConversion(info, call.frame.version) && !this.#convert(call)) return undefined
+    const { frame, alarm } = call
+    if (frame.transaction) return transact(call)
     if (frame.retryOf) checkOrder(frame.retryOf, log.calls, this.#init.services.isGone)
     const ofModule = systemMethodOf(this.#init.modules, frame)
-    if (ofModule !== undefined) return void this.#runSystemMethod(job, ofModule)
-    if (frame.method === CREATE) return this.#create(job)
-    if (frame.system) return this.#runSystemCall(job)
+    if (ofModule !== undefined) return void this.#runSystemMethod(call, ofModule)
+    if (frame.method === CREATE) return this.#create(call)
+    if (frame.system) return this.#runSystemCall(call)
     if (alarm === undefined && info.readOnly.has(frame.method))
-      return info.transactions.has(frame.method) ? transact(job) : this.#read(job)
-    if (alarm === undefined) return this.#write(job)
-    if (isWanted(log.taskQueue, alarm)) return this.#write(job)
-    jobs.answer(job, { kind: 'retry', why: 'the alarm was cancelled' }) // [cancelled-alarm-never-runs]
+      return info.transactions.has(frame.method) ? transact(call) : this.#read(call)
+    if (alarm === undefined) return this.#write(call)
+    if (isWanted(log.taskQueue, alarm)) return this.#write(call)
+    pending.answer(call, { kind: 'retry', why: 'the alarm was cancelled' }) // [cancelled-alarm-never-runs]
     return undefined
   }
 
   /** Gives stored work the arguments for this class. False if the work has to wait for another release. */
-  #convert(job: Job): boolean {
+  #convert(call: PendingCall): boolean {
     const { info, entry, services } = this.#init
-    const { frame } = job
+    const { frame } = call
     try {
       const args = convertFor(services, entry, frame, () => argumentsFor(info, frame, services.makeRef))
-      job.frame = { ...frame, args, version: undefined }
+      call.frame = { ...frame, args, version: undefined }
       return true
     } catch (error) {
-      this.#refuse(job, heldAnswer(frame, error))
+      this.#refuse(call, heldAnswer(frame, error))
       return false
     }
   }
 
-  #create(job: Job): Later {
+  #create(call: PendingCall): Later {
     if (this.#init.log.absence !== 'provisional')
-      throw new BadInputError(`${job.frame.actor} exists, so it can't be created`)
+      throw new BadInputError(`${call.frame.actor} exists, so it can't be created`)
     const done = { result: encode(undefined), patches: undefined, hasCalledOut: true }
-    const checking = checkCall(this.#init, job, undefined)
-    return after(checking && this.#busy(() => checking, job, true), () => {
-      if (!this.#init.isOver()) this.#commit(job, done, [], '#create ')
+    const checking = checkCall(this.#init, call, undefined)
+    return after(checking && this.#busy(() => checking, call, true), () => {
+      if (!this.#init.isOver()) this.#commit(call, done, [], '#create ')
     })
   }
 
   /** A write whose change a guard refuses counts as having thrown. Its claims end with {@link run}. */
-  #checked(job: Job, outcome: Outcome | Promise<Outcome>, draft: TaskQueueDraft): Outcome | Promise<Outcome> {
-    if (outcome instanceof Promise) return outcome.then((done) => this.#checked(job, done, draft))
+  #checked(
+    call: PendingCall,
+    outcome: Outcome | Promise<Outcome>,
+    draft: TaskQueueDraft,
+  ): Outcome | Promise<Outcome> {
+    if (outcome instanceof Promise) return outcome.then((done) => this.#checked(call, done, draft))
     if ('error' in outcome || this.#init.isOver()) return outcome
     const refused = (error: unknown): Outcome => {
-      job.hasReturned = false
+      call.hasReturned = false
       return { error: toFrame(error) }
     }
     try {
       return (
-        checkCall(this.#init, job, outcome.patches, draft.changes)?.then(() => outcome, refused) ?? outcome
+        checkCall(this.#init, call, outcome.patches, draft.changes)?.then(() => outcome, refused) ?? outcome
       )
     } catch (error) {
       return refused(error)
@@ -374,57 +379,57 @@ export class Execution {
     services.observers.tell(entry.key, 'hostingChanged')
   }
 
-  #read(job: Job): Later {
+  #read(call: PendingCall): Later {
     const { log, gate } = this.#init
     const base = log.sequence
-    const unchanged = once(gate.unchanged(job.frame, base))
-    const outcome = this.#execute('read', job, versionOf(log), () => gate.confirmed(base), undefined)
-    const read = after(outcome, (done) => this.#hasRead(job, base, unchanged, done))
-    return this.#init.info.isolation ? read?.catch((error) => this.#readFailed(job, error)) : read
+    const unchanged = once(gate.unchanged(call.frame, base))
+    const outcome = this.#execute('read', call, versionOf(log), () => gate.confirmed(base), undefined)
+    const read = after(outcome, (done) => this.#hasRead(call, base, unchanged, done))
+    return this.#init.info.isolation ? read?.catch((error) => this.#readFailed(call, error)) : read
   }
 
   /** A read can change threads, or lose a thread that only reads (workers/reader.ts). */
-  #readFailed(job: Job, error: unknown): void {
-    const { isOver, jobs, readAgain } = this.#init
+  #readFailed(call: PendingCall, error: unknown): void {
+    const { isOver, pending, readAgain } = this.#init
     const isLost = error instanceof ExecutorLost
     if (isOver() || !(isLost || error instanceof RunAgain)) throw error
-    job.runsSince = undefined
-    if (!isLost) return readAgain(job)
-    job.endPoisonCheck?.(true)
-    jobs.answer(job, { kind: 'lost', why: error.message })
+    call.runsSince = undefined
+    if (!isLost) return readAgain(call)
+    call.endPoisonCheck?.(true)
+    pending.answer(call, { kind: 'lost', why: error.message })
   }
 
-  #hasRead(job: Job, base: number, unchanged: Gate, outcome: Outcome): void {
-    const { isOver, jobs, gate } = this.#init
-    if (isOver() || !jobs.has(job)) return
-    if ('error' in outcome) return this.#threw(job, outcome.error, base, unchanged)
+  #hasRead(call: PendingCall, base: number, unchanged: Gate, outcome: Outcome): void {
+    const { isOver, pending, gate } = this.#init
+    if (isOver() || !pending.has(call)) return
+    if ('error' in outcome) return this.#threw(call, outcome.error, base, unchanged)
     const { result, hasCalledOut } = outcome
-    this.#answer(job, { kind: 'result', result }, hasCalledOut ? once(gate.confirmed(base)) : unchanged)
+    this.#answer(call, { kind: 'result', result }, hasCalledOut ? once(gate.confirmed(base)) : unchanged)
   }
 
-  #write(job: Job): Later {
+  #write(call: PendingCall): Later {
     const { info, log, taskQueue, gate, services, transact } = this.#init
     if (services.mesh.quota.isFull) {
-      job.fullDisk = new FullDiskWrite(
-        job.frame,
+      call.fullDisk = new FullDiskWrite(
+        call.frame,
         services.mesh.quota,
-        this.#hasEntered(job) || !hasCaller(job),
+        this.#hasEntered(call) || !hasCaller(call),
       )
-      if (!job.fullDisk.mayBegin) return void this.#refuse(job, job.fullDisk.refusal)
+      if (!call.fullDisk.mayBegin) return void this.#refuse(call, call.fullDisk.refusal)
     }
     // A call that has entered under an earlier release is half done, and has to be finished as it began.
-    if (info.transactions.has(job.frame.method) && !this.#hasEntered(job)) {
-      job.fullDisk = undefined // Each participant judges its own change.
-      return transact(job)
+    if (info.transactions.has(call.frame.method) && !this.#hasEntered(call)) {
+      call.fullDisk = undefined // Each participant judges its own change.
+      return transact(call)
     }
     const base = log.sequence
-    const draft = taskQueue.draft(job.alarm, undefined, this.#entryOf(job)?.progress)
-    const outcome = this.#execute('write', job, versionOf(log), () => gate.confirmed(base), draft)
-    return after(outcome, (done) => this.#hasWritten(job, base, done, draft.changes))
+    const draft = taskQueue.draft(call.alarm, undefined, this.#entryOf(call)?.progress)
+    const outcome = this.#execute('write', call, versionOf(log), () => gate.confirmed(base), draft)
+    return after(outcome, (done) => this.#hasWritten(call, base, done, draft.changes))
   }
 
   #hasWritten(
-    job: Job,
+    call: PendingCall,
     base: number,
     outcome: Outcome,
     tasks: readonly TaskQueueChange[],
@@ -432,113 +437,113 @@ export class Execution {
   ): void {
     const { isOver, gate, log, services } = this.#init
     if (isOver()) return
-    if (job.fullDisk?.fits(job.frame, outcome, tasks, log.state, services.makeRef) === false) {
+    if (call.fullDisk?.fits(call.frame, outcome, tasks, log.state, services.makeRef) === false) {
       this.spoil()
-      return this.#refuse(job, job.fullDisk.refusal)
+      return this.#refuse(call, call.fullDisk.refusal)
     }
     if ('error' in outcome) {
-      this.#threw(job, outcome.error, base, once(gate.unchanged(job.frame, base)))
+      this.#threw(call, outcome.error, base, once(gate.unchanged(call.frame, base)))
       // Before the next call is given to a thread that cannot hear it.
-      if (job.cancellation.isCancelled) this.#init.executor.dropped?.()
+      if (call.cancellation.isCancelled) this.#init.executor.dropped?.()
       return
     }
     const { result, patches, hasCalledOut, hasUsedId } = outcome
-    const kind = this.#kindOf(job)
+    const kind = this.#kindOf(call)
     if (
       patches !== undefined ||
       tasks.length > 0 ||
       ruleFor(kind, 'returned').record === 'result' ||
-      this.#hasEntered(job) ||
+      this.#hasEntered(call) ||
       // Its ID may stand for an effect outside, which a rerun with other arguments would double [ambiguous-rerun-fails].
       (kind !== 'plain' && kind !== 'patient' && hasUsedId) ||
       log.absence === 'provisional'
     )
-      return this.#commit(job, outcome, tasks, label)
-    const passed = hasCalledOut ? gate.confirmed(base) : gate.unchanged(job.frame, base)
-    this.#answerUnrecorded(job, { kind: 'result', result }, base, once(passed))
+      return this.#commit(call, outcome, tasks, label)
+    const passed = hasCalledOut ? gate.confirmed(base) : gate.unchanged(call.frame, base)
+    this.#answerUnrecorded(call, { kind: 'result', result }, base, once(passed))
   }
 
-  #hasEntered(job: Job): boolean {
-    return this.#entryOf(job) !== undefined
+  #hasEntered(call: PendingCall): boolean {
+    return this.#entryOf(call) !== undefined
   }
 
-  #entryOf({ frame }: Job): CallEntry | undefined {
+  #entryOf({ frame }: PendingCall): CallEntry | undefined {
     return this.#init.log.taskQueue.callCount === 0 ? undefined : this.#init.entered().entryOf(frame)
   }
 
   async #recordCheckpoint(
-    job: Job,
+    call: PendingCall,
     goesOn: () => boolean,
     patches: Uint8Array | undefined,
     added: readonly TaskQueueChange[],
   ): Promise<void> {
     const { log, taskQueue, entry } = this.#init
-    await checkCall(this.#init, job, patches, added)
+    await checkCall(this.#init, call, patches, added)
     try {
-      if (!goesOn()) throw dropped(entry.key, job.frame.method, GRACE_MS)
-      this.recordEarlierTries(job)
+      if (!goesOn()) throw dropped(entry.key, call.frame.method, GRACE_MS)
+      this.recordEarlierTries(call)
       if (log.absence === 'provisional') this.#comeIntoBeing()
-      this.recordOwn(patches, [...taskQueue.settled(), ...added], `#checkpoint ${job.frame.method}`)
+      this.recordOwn(patches, [...taskQueue.settled(), ...added], `#checkpoint ${call.frame.method}`)
     } finally {
-      job.endClaim?.(log)
-      delete job.endClaim
+      call.endClaim?.(log)
+      delete call.endClaim
     }
   }
 
   /** Unlike an error, a refusal leaves nothing in the actor that would have to be written. */
-  #refuse(job: Job, refusal: Answer): void {
+  #refuse(call: PendingCall, refusal: Answer): void {
     const { gate, log } = this.#init
-    this.#answer(job, refusal, once(gate.confirmed(log.sequence)))
+    this.#answer(call, refusal, once(gate.confirmed(log.sequence)))
   }
 
-  #runSystemMethod(job: Job, method: SystemMethod): void {
+  #runSystemMethod(call: PendingCall, method: SystemMethod): void {
     const { entry, taskQueue, services } = this.#init
     const tasks = taskQueue.draft(undefined)
-    const args = decodeUser(job.frame.args, services.makeRef) as unknown[]
+    const args = decodeUser(call.frame.args, services.makeRef) as unknown[]
     const { result, label } = method({ actor: entry.key, args, tasks })
-    this.#commit(job, { result, patches: undefined, hasCalledOut: true }, tasks.changes, label)
+    this.#commit(call, { result, patches: undefined, hasCalledOut: true }, tasks.changes, label)
   }
 
   /** Runs no method of the class, see system-calls.ts. */
-  async #runSystemCall(job: Job): Promise<void> {
+  async #runSystemCall(call: PendingCall): Promise<void> {
     const { services, log, isOver, executor } = this.#init
-    const { frame } = job
+    const { frame } = call
     if (services.mesh.quota.isFull) throw services.mesh.quota.error()
     const prepare = async () => {
       const replacement = await replacementIn(frame, this.#init)
       const initial = decodeUser(executor.initial, services.makeRef) as object
       const patches = encodeWithin(services, replacing(withNewFields(replacement.stored, initial).state))
-      await checkCall(this.#init, job, patches, [], replacement.partners)
+      await checkCall(this.#init, call, patches, [], replacement.partners)
       endTrial(replacement)
       return { replacement, patches }
     }
-    const { replacement, patches } = await this.#busy(prepare, job, true)
+    const { replacement, patches } = await this.#busy(prepare, call, true)
     if (isOver()) return
     this.spoil() // the object's fields still have the former state
     const done = { result: encode(log.sequence + 1), patches, hasCalledOut: true }
-    this.#commit(job, done, tasksOfRestore(log.taskQueue, replacement), replacement.label)
+    this.#commit(call, done, tasksOfRestore(log.taskQueue, replacement), replacement.label)
   }
 
   /** Throws or rejects if the executor is lost. Then this live actor is being replaced. */
   #execute(
     kind: Invocation['kind'],
-    job: Job,
+    call: PendingCall,
     base: Version,
     gate: () => Promise<void>,
     taskQueue: TaskQueueDraft | undefined,
     joined?: Joined,
   ): Outcome | Promise<Outcome> {
     const { isOver, services, executor, info, log } = this.#init
-    const { deadline, cancellation } = job
-    const { lowWaterMarks, method, args, chain: callers, actor, resumes } = job.frame
-    const callKind = this.#kindOf(job)
-    const calls = joined || isStoredFirst(callKind) ? undefined : callsOf(job.frame, callKind)
+    const { deadline, cancellation } = call
+    const { lowWaterMarks, method, args, chain: callers, actor, resumes } = call.frame
+    const callKind = this.#kindOf(call)
+    const calls = joined || isStoredFirst(callKind) ? undefined : callsOf(call.frame, callKind)
     const chain = [...callers, actor]
-    const goesOn = (): boolean => !isOver() && job.runsSince !== undefined
+    const goesOn = (): boolean => !isOver() && call.runsSince !== undefined
     const waits = joined?.calls.waits ?? services.waits(actor)
-    job.waits = waits
-    if (info.isolation !== undefined) job.isInThread = true
-    const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
+    call.waits = waits
+    if (info.isolation !== undefined) call.isInThread = true
+    const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, call.frame.trace)
     const stored = joined?.stored ?? log.taskQueue
     const lists = kind === 'read' ? listsOf(stored, info, services.taskQueue) : undefined
     const scope: CallScopeInit = {
@@ -547,12 +552,12 @@ export class Execution {
       lowWaterMarks: resumes ? { own: 0, all: 0 } : lowWaterMarks, // the frame's marks belong to another caller
       chain,
       deadline,
-      lease: joined ? undefined : job,
-      isTimed: job.frame.isTimed,
+      lease: joined ? undefined : call,
+      isTimed: call.frame.isTimed,
       cancellation,
       gate,
       // A call that the method has not awaited may still be at the gate when it returns.
-      goesOn: () => goesOn() || (job.hasReturned === true && !isOver()),
+      goesOn: () => goesOn() || (call.hasReturned === true && !isOver()),
       isOver,
       taskQueue,
       waits,
@@ -560,69 +565,74 @@ export class Execution {
       lists,
     }
     if (calls === undefined)
-      Object.assign(scope, joined?.scope ?? this.#init.entered().scopeOf(job, goesOn, isOver))
-    job.calls = scope.calls
-    if (taskQueue && !joined) this.#allowCheckpoints(job, scope, taskQueue, goesOn)
+      Object.assign(scope, joined?.scope ?? this.#init.entered().scopeOf(call, goesOn, isOver))
+    call.nested = scope.calls
+    if (taskQueue && !joined) this.#allowCheckpoints(call, scope, taskQueue, goesOn)
     taskQueue?.runsFor(scope.seed)
     const since = services.clock.now()
-    job.runsSince = since
+    call.runsSince = since
     const run = (): Outcome | Promise<Outcome> => {
       mark()
       const ran = executor.run({
         kind,
         method,
         args,
-        blamed: blamedFor(job.frame),
-        overtakes: job.overtakes,
+        blamed: blamedFor(call.frame),
+        overtakes: call.overtakes,
         base,
         scope,
       })
-      const returned = job.frame.dropsResult ? withoutResult(ran) : ran
+      const returned = call.frame.dropsResult ? withoutResult(ran) : ran
       mark(actor, method)
-      job.costMs = services.clock.now() - since
+      call.costMs = services.clock.now() - since
       if (joined) return inTransaction(joined.calls, returned)
-      if (returned instanceof Promise) return this.#unlessDropped(job, returned)
-      job.hasReturned = 'result' in returned
+      if (returned instanceof Promise) return this.#unlessDropped(call, returned)
+      call.hasReturned = 'result' in returned
       return returned
     }
     const checked =
-      taskQueue && !joined && this.#guards.length > 0 ? () => this.#checked(job, run(), taskQueue) : run
-    const outcome = this.#busy(checked, job, kind === 'write')
+      taskQueue && !joined && this.#guards.length > 0 ? () => this.#checked(call, run(), taskQueue) : run
+    const outcome = this.#busy(checked, call, kind === 'write')
     if (!methodRan.hasSubscribers && span === undefined) return outcome
     this.#meter ??= new RunMeter(this.#init)
-    return this.#meter.measure(job, since, span, outcome)
+    return this.#meter.measure(call, since, span, outcome)
   }
 
-  #allowCheckpoints(job: Job, scope: CallScopeInit, draft: TaskQueueDraft, goesOn: () => boolean): void {
+  #allowCheckpoints(
+    call: PendingCall,
+    scope: CallScopeInit,
+    draft: TaskQueueDraft,
+    goesOn: () => boolean,
+  ): void {
     const { gate } = scope
-    const calls = job.calls!
-    const entry = this.#entryOf(job)
-    if (entry?.progress) resume(this.#init, job, entry, entry.progress)
+    const calls = call.nested!
+    const entry = this.#entryOf(call)
+    if (entry?.progress) resume(this.#init, call, entry, entry.progress)
     const save: CallScopeInit['save'] = (checkpoint) =>
       saveProgress(
         this.#init,
-        { job, draft, goesOn, record: (...change) => this.#recordCheckpoint(job, goesOn, ...change) },
+        { call, draft, goesOn, record: (...change) => this.#recordCheckpoint(call, goesOn, ...change) },
         checkpoint,
       )
-    Object.assign(scope, { save, seed: () => calls.seed, gate: () => job.checkpointed ?? gate() })
+    Object.assign(scope, { save, seed: () => calls.seed, gate: () => call.checkpointed ?? gate() })
   }
 
   /** A method that ignores its abort signal counts as having thrown. It may keep running, but its draft is discarded. */
-  async #unlessDropped(job: Job, returned: Promise<Outcome>): Promise<Outcome> {
-    const { jobs, entry, services } = this.#init
-    const outcome = await jobs.whileWanted(job, returned)
-    mark(entry.key, job.frame.method, true)
-    if (job.calls?.ambiguity !== undefined) return { error: job.calls.ambiguity }
-    if (job.checkpointError !== undefined) return { error: toFrame(job.checkpointError) }
-    job.hasReturned = outcome !== undefined && 'result' in outcome
+  async #unlessDropped(call: PendingCall, returned: Promise<Outcome>): Promise<Outcome> {
+    const { pending, entry, services } = this.#init
+    const outcome = await pending.whileWanted(call, returned)
+    mark(entry.key, call.frame.method, true)
+    if (call.nested?.ambiguity !== undefined) return { error: call.nested.ambiguity }
+    if (call.checkpointError !== undefined) return { error: toFrame(call.checkpointError) }
+    call.hasReturned = outcome !== undefined && 'result' in outcome
     if (outcome !== undefined) return outcome
-    const error = dropped(entry.key, job.frame.method, GRACE_MS)
+    const error = dropped(entry.key, call.frame.method, GRACE_MS)
     services.warn(entry, 'a method did not end when it was aborted', error)
     return { error: toFrame(error) }
   }
 
   /** Counts the work as running until it has returned. */
-  #busy<T>(work: () => T | Promise<T>, job: Job, writes: boolean): T | Promise<T> {
+  #busy<T>(work: () => T | Promise<T>, call: PendingCall, writes: boolean): T | Promise<T> {
     this.#running++
     if (writes) this.#writing++
     let done: T | Promise<T>
@@ -632,15 +642,15 @@ export class Execution {
       this.#over(undefined, writes)
       throw error
     }
-    if (done instanceof Promise) return this.#overLater(done, job, writes)
-    this.#over(job, writes)
+    if (done instanceof Promise) return this.#overLater(done, call, writes)
+    this.#over(call, writes)
     return done
   }
 
-  #overLater<T>(done: Promise<T>, job: Job, writes: boolean): Promise<T> {
+  #overLater<T>(done: Promise<T>, call: PendingCall, writes: boolean): Promise<T> {
     return done.then(
       (value) => {
-        this.#over(job, writes)
+        this.#over(call, writes)
         return value
       },
       (error: unknown) => {
@@ -650,10 +660,10 @@ export class Execution {
     )
   }
 
-  /** `job` is undefined if its executor was lost. */
-  #over(job: Job | undefined, writes: boolean): void {
-    if (job !== undefined) job.runsSince = undefined
-    job?.endPoisonCheck?.()
+  /** `call` is undefined if its executor was lost. */
+  #over(call: PendingCall | undefined, writes: boolean): void {
+    if (call !== undefined) call.runsSince = undefined
+    call?.endPoisonCheck?.()
     this.#running--
     if (writes) this.#writing--
     // It may have changed a field of the object, which makes no record.
@@ -663,43 +673,43 @@ export class Execution {
   }
 
   #commit(
-    job: Job,
+    call: PendingCall,
     { result, patches, hasCalledOut }: Done,
     added: readonly TaskQueueChange[],
-    label = job.alarm === undefined ? job.frame.method : `#alarm ${job.frame.method}`,
+    label = call.alarm === undefined ? call.frame.method : `#alarm ${call.frame.method}`,
   ): void {
     const { log, taskQueue, executor, gate } = this.#init
-    const { id, lowWaterMarks, key, retryOf } = job.frame
+    const { id, lowWaterMarks, key, retryOf } = call.frame
     const kept = isSend(id) ? NOTHING : result
-    const call = hasCaller(job)
+    const settled = hasCaller(call)
       ? { caller: id.caller, n: id.n, path: id.path, lowWaterMarks, result: kept, retryOf }
       : undefined
-    const ending = this.#mayBeEntered(job) ? this.#init.entered().returned(job, result) : undefined
-    const line = job.frame.method === RESTORE ? lineOfRestore(log, this.#init.services) : ending?.line
+    const ending = this.#mayBeEntered(call) ? this.#init.entered().returned(call, result) : undefined
+    const line = call.frame.method === RESTORE ? lineOfRestore(log, this.#init.services) : ending?.line
     const changes = [...taskQueue.settled(), ...added]
     if (ending !== undefined) changes.push(...ending.changes)
-    this.recordEarlierTries(job)
+    this.recordEarlierTries(call)
     log.keys?.forget(this.#init.services.taskQueue.clock.wall())
     if (log.absence === 'provisional') this.#comeIntoBeing()
     const isKnown =
-      hasCalledOut || job.checkpoints || added.length > 0 || !hasCaller(job) || job.endClaim !== undefined
+      hasCalledOut || call.checkpoints || added.length > 0 || !hasCaller(call) || call.endClaim !== undefined
     // Only a call of which no other actor knows may be lost [relaxed-only-to-caller].
-    const relaxed = isKnown ? undefined : gate.relaxed(job.frame)
+    const relaxed = isKnown ? undefined : gate.relaxed(call.frame)
     const deferred = relaxed !== undefined
     this.#record(changes, patches, () => {
-      log.commit(patches, ending?.call ?? call, changes, deferred, label, line)
-      job.isRecorded = true
+      log.commit(patches, ending?.call ?? settled, changes, deferred, label, line)
+      call.isRecorded = true
     })
     // An alarm is how an actor follows the clock, which no read set has.
-    if (job.alarm !== undefined) this.#init.services.observers.tell(this.#init.entry.key, 'invalidated')
+    if (call.alarm !== undefined) this.#init.services.observers.tell(this.#init.entry.key, 'invalidated')
     executor.notify(false)
     const record = log.sequence
     const opening = deferred ? gate.defer(relaxed) : gate.written(record)
     this.#freed?.reclaim(log)
-    this.#answer(job, { kind: 'result', result }, opening)
+    this.#answer(call, { kind: 'result', result }, opening)
     if (key === undefined) return
     // Repeats that have waited share the answer [repeats-share-answer].
-    for (const repeat of this.#init.jobs.takeRepeats(job))
+    for (const repeat of this.#init.pending.takeRepeats(call))
       this.#answer(repeat, { kind: 'result', result }, gate.written(record))
   }
 
@@ -719,11 +729,11 @@ export class Execution {
     this.#init.stateChanged()
   }
 
-  #mayBeEntered(job: Job): boolean {
-    return isStoredFirst(this.#kindOf(job)) || this.#hasEntered(job)
+  #mayBeEntered(call: PendingCall): boolean {
+    return isStoredFirst(this.#kindOf(call)) || this.#hasEntered(call)
   }
 
-  #kindOf({ frame, alarm }: Job): CallKind {
+  #kindOf({ frame, alarm }: PendingCall): CallKind {
     return kindOf(
       frame,
       alarm === undefined && !isFromTaskQueue(frame.id) && this.#init.info.readOnly.has(frame.method),
@@ -731,22 +741,22 @@ export class Execution {
   }
 
   /** The column of a run that has thrown in call/repeat-rules.ts, and the error for its callers. */
-  #outcomeOf(job: Job, thrown: ErrorFrame): readonly [RunOutcome, ErrorFrame] {
-    const { jobs, services } = this.#init
-    const { id, actor, method } = job.frame
-    const [outcome, error] = job.calls?.threw(thrown) ?? ['threw', thrown]
+  #outcomeOf(call: PendingCall, thrown: ErrorFrame): readonly [RunOutcome, ErrorFrame] {
+    const { pending, services } = this.#init
+    const { id, actor, method } = call.frame
+    const [outcome, error] = call.nested?.threw(thrown) ?? ['threw', thrown]
     // Only its app can repeat a plain call, and that learns more from the error itself.
-    if (outcome === 'ambiguous') return [outcome, this.#kindOf(job) === 'plain' ? thrown : error]
+    if (outcome === 'ambiguous') return [outcome, this.#kindOf(call) === 'plain' ? thrown : error]
     // A call that always takes too long would hold back the undoing of its caller for ever.
     if (
       outcome === 'unanswered' &&
       isFromTaskQueue(id) &&
-      services.clock.wall() > job.frame.seed.at + FINISH_MS
+      services.clock.wall() > call.frame.seed.at + FINISH_MS
     )
       return ['overran', error]
-    if (services.clock.now() < job.deadline && !job.cancellation.isCancelled)
-      return [outcome === 'threw' && jobs.awaited(job) === undefined ? 'unheard' : outcome, error]
-    if (isFromTaskQueue(id) || (job.checkpoints && isStoredFirst(this.#kindOf(job))))
+    if (services.clock.now() < call.deadline && !call.cancellation.isCancelled)
+      return [outcome === 'threw' && pending.awaited(call) === undefined ? 'unheard' : outcome, error]
+    if (isFromTaskQueue(id) || (call.checkpoints && isStoredFirst(this.#kindOf(call))))
       return ['overran', error]
     const message = `${actor}.${method} did not end in time. Give the call a larger timeoutMs`
     return [
@@ -755,17 +765,17 @@ export class Execution {
     ]
   }
 
-  #threw(job: Job, thrown: ErrorFrame, base: number, gate: Gate): void {
-    if (!job.overtakes) this.spoil() // [failure-discards-object]: the method may have left its fields half changed
-    const { id, method } = job.frame
-    const { jobs, entered, gate: output, services, entry } = this.#init
-    const [kind, [outcome, error]] = [this.#kindOf(job), this.#outcomeOf(job, thrown)]
+  #threw(call: PendingCall, thrown: ErrorFrame, base: number, gate: Gate): void {
+    if (!call.overtakes) this.spoil() // [failure-discards-object]: the method may have left its fields half changed
+    const { id, method } = call.frame
+    const { pending, entered, gate: output, services, entry } = this.#init
+    const [kind, [outcome, error]] = [this.#kindOf(call), this.#outcomeOf(call, thrown)]
     const rule = ruleFor(kind, outcome)
     const ending =
-      job.calls && this.#mayBeEntered(job)
-        ? entered().threw(job, rule, error, jobs.awaited(job)?.frame)
+      call.nested && this.#mayBeEntered(call)
+        ? entered().threw(call, rule, error, pending.awaited(call)?.frame)
         : undefined
-    const record = ending === undefined ? base : this.#recordError(job, ending)
+    const record = ending === undefined ? base : this.#recordError(call, ending)
     const opening = (): Gate => (ending === undefined ? gate : output.written(record))
     const answer = {
       kind: 'error',
@@ -777,11 +787,11 @@ export class Execution {
     // Such a call comes again under the same ID, and must not get this answer then.
     if (answer.isInterrupted && (id.path !== '' || rule.retry === 'wait')) {
       const waits = outcome === 'outage' && { isPostponed: true as const } // [outage-uses-no-attempt]
-      this.#answer(job, { ...answer, ...waits, error: { ...error, executed: 'unknown' } }, opening())
+      this.#answer(call, { ...answer, ...waits, error: { ...error, executed: 'unknown' } }, opening())
     } else {
       // A repeat that came too late to prevent the cancellation runs by itself [repeats-share-answer].
-      const repeats = job.cancellation.isCancelled ? [] : jobs.takeRepeats(job)
-      for (const each of [job, ...repeats]) this.#answerUnrecorded(each, answer, record, opening())
+      const repeats = call.cancellation.isCancelled ? [] : pending.takeRepeats(call)
+      for (const each of [call, ...repeats]) this.#answerUnrecorded(each, answer, record, opening())
     }
     const { log, info, inTurn } = this.#init
     if (log.absence !== 'provisional' || info.readOnly.has(method)) return
@@ -798,31 +808,31 @@ export class Execution {
   }
 
   /** Returns the record's sequence number. */
-  #recordError(job: Job, { line, call, changes }: Ending): number {
+  #recordError(call: PendingCall, { line, call: settled, changes }: Ending): number {
     const { log } = this.#init
-    const label = `#threw ${job.frame.method}`
-    this.#record(changes, undefined, () => log.commit(undefined, call, changes, false, label, line))
+    const label = `#threw ${call.frame.method}`
+    this.#record(changes, undefined, () => log.commit(undefined, settled, changes, false, label, line))
     return log.sequence
   }
 
   /** Caches the answer [cache-unwritten-answers]. Not for runs from the task queue, whose retries must run again. */
-  #answerUnrecorded(job: Job, answer: Answer, base: number, gate: Gate): void {
-    if (hasCaller(job)) this.#init.answeredCalls.addUnrecorded(job.frame, base, answer)
-    this.#answer(job, answer, gate)
+  #answerUnrecorded(call: PendingCall, answer: Answer, base: number, gate: Gate): void {
+    if (hasCaller(call)) this.#init.answeredCalls.addUnrecorded(call.frame, base, answer)
+    this.#answer(call, answer, gate)
   }
 
-  #answer(job: Job, answer: Answer, gate: Gate): void {
-    const { jobs, gate: output, services } = this.#init
+  #answer(call: PendingCall, answer: Answer, gate: Gate): void {
+    const { pending, gate: output, services } = this.#init
     const bytes = payloadOf(answer)
     if (bytes >= LARGE_PAYLOAD_BYTES) {
-      jobs.addBytes(job, bytes)
-      this.#largeMethods = (this.#largeMethods ?? new Set<string>()).add(job.frame.method)
+      pending.addBytes(call, bytes)
+      this.#largeMethods = (this.#largeMethods ?? new Set<string>()).add(call.frame.method)
     }
-    const costMs = Math.floor(job.costMs)
+    const costMs = Math.floor(call.costMs)
     const timed = costMs > 0 ? { ...answer, costMs } : answer
     // A controller may make thousands of short calls to its workers, and its own caller has to wait for all of them.
-    const isComputed = job.frame.chain.length > 0 && isComputation(job, services.clock.now())
+    const isComputed = call.frame.chain.length > 0 && isComputation(call, services.clock.now())
     const marked = isComputed ? { ...timed, isComputed } : timed
-    output.answer(marked, gate, (final) => jobs.answer(job, final))
+    output.answer(marked, gate, (final) => pending.answer(call, final))
   }
 }

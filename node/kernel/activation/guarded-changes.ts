@@ -6,8 +6,8 @@ import type { Origin } from '../../api/running-call.ts'
 import { stateAfter } from '../draft/draft.ts'
 import { isSend } from './callers.ts'
 import type { Claim, Claimant, EndClaim, ProposedChange } from './guards.ts'
-import { hasCaller, type Job } from './jobs.ts'
 import type { ActorParts } from './live-actor-init.ts'
+import { hasCaller, type PendingCall } from './pending-calls.ts'
 import { blamedFor } from './poison-checks.ts'
 
 /** Undefined if the change needs no claim. Otherwise it may be recorded once this resolves, in the same turn of its actor. */
@@ -69,39 +69,39 @@ export function checkChange(parts: ActorParts, change: NextChange): Claiming {
   return takeClaims(claimsFor(parts, work, { before, after, isOfHook: by === 'hook', onCost, next }), change)
 }
 
-/** The same for the change of a call. Sets `job.endClaim`. */
+/** The same for the change of a call. Sets `call.endClaim`. */
 export function checkCall(
   parts: ActorParts & { readonly isOver: () => boolean },
-  job: Job,
+  call: PendingCall,
   patches: Uint8Array | undefined,
   taskQueue: readonly TaskQueueChange[] = [],
   partners?: readonly string[],
 ): Promise<void> | undefined {
   const { isOver, services } = parts
   const isWanted = (): boolean => {
-    if (services.clock.now() >= job.deadline) job.cancellation.cancel() // [cancel-when-nobody-waits]
-    return !isOver() && !job.cancellation.isCancelled
+    if (services.clock.now() >= call.deadline) call.cancellation.cancel() // [cancel-when-nobody-waits]
+    return !isOver() && !call.cancellation.isCancelled
   }
   const isPatient =
-    !hasCaller(job) || isSend(job.frame.id) || job.isEntered === true || job.checkpoints !== undefined
+    !hasCaller(call) || isSend(call.frame.id) || call.isEntered === true || call.checkpoints !== undefined
   const since = services.clock.now()
   try {
     return checkChange(parts, {
       by: 'call',
-      work: blamedFor(job.frame),
+      work: blamedFor(call.frame),
       patches,
       taskQueue,
       isWanted,
       isPatient,
       partners,
-      awaitMove: () => Object.assign(job, { awaitsMove: true }),
+      awaitMove: () => Object.assign(call, { awaitsMove: true }),
       onCost: (ms) => {
-        job.costMs += ms
+        call.costMs += ms
       },
     })?.then((end) => {
-      job.endClaim = end
+      call.endClaim = end
     })
   } finally {
-    job.costMs += services.clock.now() - since // A quick method can have a slow guard.
+    call.costMs += services.clock.now() - since // A quick method can have a slow guard.
   }
 }

@@ -47,7 +47,7 @@ export interface HookChange {
 
 /** Throws an error with the hook's message, also if the hook takes too long. */
 export async function runHook(
-  { info, entry, executor, log, taskQueue, gate, jobs, services }: HookParts,
+  { info, entry, executor, log, taskQueue, gate, pending, services }: HookParts,
   { name, argument }: Hook,
   { goesOn, leaves, signal }: HookControl,
 ): Promise<HookChange> {
@@ -56,7 +56,7 @@ export async function runHook(
   // The task queue has stopped before `onDeactivate`, so that hook can add no tasks.
   const draft = name === 'onActivate' ? taskQueue.draftOfStart() : undefined
   const waits = services.waits(entry.key)
-  jobs.hook = waits
+  pending.hook = waits
   const cancellation = new Cancellation()
   let isLate = false
   const done = async (): Promise<Outcome> =>

@@ -37,9 +37,9 @@ import {
 } from '../messages/frames.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 import { ifErased, type Remembered } from './answered-calls.ts'
-import type { Job } from './jobs.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import type { OutputGate } from './output-gate.ts'
+import type { PendingCall } from './pending-calls.ts'
 
 const MINUTE_MS = 60_000
 export const KEY_MS = 24 * 60 * MINUTE_MS
@@ -61,7 +61,7 @@ export function errorKeyOf(frame: CallFrame, key: CallKey): CallKey {
 
 /** False if the call is new. */
 export function answerByKey(
-  { log, jobs, services }: LiveActorInit,
+  { log, pending, services }: LiveActorInit,
   gate: OutputGate,
   frame: CallFrame,
   key: CallKey,
@@ -70,9 +70,9 @@ export function answerByKey(
   const known = answerOfKey(log.keys, frame, key, services.clock.wall())
   if (known !== undefined) gate.answer(known.answer, gate.written(known.sequence ?? 0), reply)
   else {
-    const isTaken = (other: Job): boolean =>
+    const isTaken = (other: PendingCall): boolean =>
       other.runsSince !== undefined && other.frame.key?.digest !== key.digest
-    if (!jobs.withKey(key).some(isTaken)) return false
+    if (!pending.withKey(key).some(isTaken)) return false
     reply(reused(frame, key))
   }
   return true

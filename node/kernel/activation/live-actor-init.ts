@@ -5,7 +5,7 @@ import type { Executor } from '../execute/executor.ts'
 import type { JournalSide } from '../storage/write/journal-writer.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import type { Job, Jobs } from './jobs.ts'
+import type { PendingCall, PendingCalls } from './pending-calls.ts'
 import type { HostServices } from './services.ts'
 
 /** The parts that answering needs, which works without an object. */
@@ -19,10 +19,10 @@ export interface LiveActorInit {
   readonly log: ActorLog
   readonly journal: Pick<JournalSide, 'congested' | 'confirm'>
   /** The activation's calls, which outlive this object. */
-  readonly jobs: Jobs
+  readonly pending: PendingCalls
   readonly delegate: {
     /** An admin call has its turn, and is back in the mailbox. */
-    administer(job: Job): void
+    administer(call: PendingCall): void
     /** The newest record ends the actor. */
     deleted(): void
     /** The log may have got a prepared entry, or lost it. */

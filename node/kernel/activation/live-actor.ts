@@ -1,4 +1,4 @@
-// A live actor has an object at its owner, for one incarnation and epoch. It takes its calls from jobs.ts, execution.ts
+// A live actor has an object at its owner, for one incarnation and epoch. It takes its calls from pending-calls.ts, execution.ts
 // runs them, and output-gate.ts sends the answers. The rules are for all four.
 //
 // A call whose method returns no promise runs, and its record goes to the log, before `receive` returns, unless it has
@@ -52,11 +52,11 @@ import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from './drain.ts'
 import { EnteredCalls } from './entered-calls.ts'
 import { Execution, type Later } from './execution.ts'
 import type { Hook, HookControl } from './hooks.ts'
-import { type Job, type Jobs, MOVING, TOO_LATE } from './jobs.ts'
 import { answerByKey, ifNoRoom } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { OutputGate, once } from './output-gate.ts'
 import { mayOvertake, Overtaking } from './overtaking.ts'
+import { MOVING, type PendingCall, type PendingCalls, TOO_LATE } from './pending-calls.ts'
 import { answerToRerun, withFirstKey } from './reruns.ts'
 import { isSuspect, registerSuspect } from './suspects.ts'
 import { endOf, isAdminCall } from './system-calls.ts'
@@ -92,7 +92,7 @@ export class LiveActor {
   isBlocked = false
   readonly #init: LiveActorInit
   readonly #modules: readonly ActorModule[]
-  readonly #jobs: Jobs
+  readonly #pending: PendingCalls
   readonly #gate: OutputGate
   readonly #answeredCalls: AnsweredCalls
   readonly #execution: Execution
@@ -110,13 +110,13 @@ export class LiveActor {
   #between: (() => Promise<void>)[] | undefined
   #lastTurn: 'call' | 'between' = 'call'
   /** The call that goes on from a checkpoint, until it has its turn. */
-  #resumed: Job | undefined
+  #resumed: PendingCall | undefined
 
   constructor(init: LiveActorInit, modules: readonly ActorModule[]) {
     this.#init = init
     this.#modules = modules
     this.log = init.log
-    this.#jobs = init.jobs
+    this.#pending = init.pending
     this.#gate = new OutputGate(init)
     this.#answeredCalls = new AnsweredCalls(init, this.#gate)
     this.taskQueue = new TaskQueueRunner(
@@ -133,9 +133,9 @@ export class LiveActor {
       entered: () => this.#entered,
       isMoving: () => this.#stage === 'draining' || this.#shardDrain !== undefined,
       parked: () => this.#leaveParked(),
-      transact: (job) => this.#transactions.run(job),
+      transact: (call) => this.#transactions.run(call),
       inTurn: (work) => this.#inTurn(work),
-      readAgain: (job) => this.#readAgain(job),
+      readAgain: (call) => this.#readAgain(call),
       gate: this.#gate,
       isOver: () => this.#isOver,
       returned: () => this.#returned?.(),
@@ -162,7 +162,7 @@ export class LiveActor {
       execution: this.#execution,
       taskQueue: this.taskQueue,
       gate: this.#gate,
-      run: (job) => outside(() => this.#run(job)),
+      run: (call) => outside(() => this.#run(call)),
       pump: () => this.pump(),
       isActive: () => this.#isActive,
     })
@@ -174,7 +174,7 @@ export class LiveActor {
     if (!mayOvertake(this.#init.info)) return undefined
     this.#knownOvertaking ??= new Overtaking(
       this.#init.services.clock,
-      () => this.isReadable && (this.executor.isComputing || this.#jobs.turn?.checkpoints !== undefined),
+      () => this.isReadable && (this.executor.isComputing || this.#pending.turn?.checkpoints !== undefined),
     )
     return this.#knownOvertaking
   }
@@ -199,7 +199,7 @@ export class LiveActor {
       takeTurn: (work) => outside(() => queueMicrotask(() => this.#takeTurn(() => work().catch(failed)))),
       commit: (...change) => {
         this.#execution.recordOwn(...change)
-        this.#jobs.owner.used?.()
+        this.#pending.owner.used?.()
       },
     })
     this.#companionsByType = (this.#companionsByType ?? new Map()).set(type, made)
@@ -259,7 +259,7 @@ export class LiveActor {
   /** The running reads, and the running work of companions. */
   reads(): readonly object[] {
     const { readOnly } = this.#init.info
-    const reads = this.#jobs.running().filter(({ frame }) => readOnly.has(frame.method))
+    const reads = this.#pending.running().filter(({ frame }) => readOnly.has(frame.method))
     return [...reads, ...this.companions.flatMap(({ running = [] }) => running)]
   }
 
@@ -272,76 +272,76 @@ export class LiveActor {
   get isBusy(): boolean {
     if (this.hasRunningCompanion) return true
     const since = this.#init.services.clock.now() - LONG_CALL_MS
-    return this.#jobs.running().some((job) => job.runsSince! < since)
+    return this.#pending.running().some((call) => call.runsSince! < since)
   }
 
   /** Waiting calls may never get their turn: a spoiled object has to be replaced first, or a method has run for long. */
   get mayHang(): boolean {
     const now = this.#init.services.clock.now()
-    return this.isSpoiled || now - (this.#jobs.turn?.runsSince ?? now) >= HANGING_MS
+    return this.isSpoiled || now - (this.#pending.turn?.runsSince ?? now) >= HANGING_MS
   }
 
   /** Whether the actor has been idle since `time`. Pending alarms do not count, because they wake it. */
   isIdleSince(time: number, isUrgent = false): boolean {
     if (this.#knownEntered?.finisher.isQuiet === false) return false
-    const isBusy = this.#jobs.size > 0 || this.#execution.running > 0 || this.#turn === 'taken'
-    return this.#jobs.usedAt <= time && !isBusy && this.taskQueue.isQuiet(isUrgent)
+    const isBusy = this.#pending.size > 0 || this.#execution.running > 0 || this.#turn === 'taken'
+    return this.#pending.usedAt <= time && !isBusy && this.taskQueue.isQuiet(isUrgent)
   }
 
   /** Starts serving, queued calls first. All earlier records are written, or about to be. */
   serve(): void {
-    const jobs = this.#jobs
+    const pending = this.#pending
     this.#gate.begin()
     invariant(this.#stage === 'starting', '[one-object]: an object begins to serve only once')
     this.#advance('serving')
-    jobs.touch()
-    const waiting = jobs.takeAll()
+    pending.touch()
+    const waiting = pending.takeAll()
     const retries = [...this.log.taskQueue.calls()].flatMap(
-      ({ progress, isInterrupted }) => (!isInterrupted && progress && jobs.find(progress.call)) || [],
+      ({ progress, isInterrupted }) => (!isInterrupted && progress && pending.find(progress.call)) || [],
     )
-    for (const job of retries) this.#recheck(job)
+    for (const call of retries) this.#recheck(call)
     // Unfinished calls have called other actors, so they run first, on the same state [enqueued-call-finishes].
     if (this.log.taskQueue.callCount > 0) this.#entered.finisher.resume()
-    for (const job of waiting) if (!retries.includes(job)) this.#recheck(job)
+    for (const call of waiting) if (!retries.includes(call)) this.#recheck(call)
     this.taskQueue.start()
-    if (!this.log.taskQueue.hasOnlyAlarms) jobs.owner.used?.() // Runs and deliveries have a weight.
+    if (!this.log.taskQueue.hasOnlyAlarms) pending.owner.used?.() // Runs and deliveries have a weight.
   }
 
   /** The call was queued before deduplication was possible [recheck-queued-calls]. An earlier one may have ended this object. */
-  #recheck(job: Job): void {
-    const jobs = this.#jobs
-    const reply: Reply = (answer) => jobs.answer(job, answer)
-    if (!this.#isServing || isEnding(this.log)) jobs.queue(job)
-    else if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job)
+  #recheck(call: PendingCall): void {
+    const pending = this.#pending
+    const reply: Reply = (answer) => pending.answer(call, answer)
+    if (!this.#isServing || isEnding(this.log)) pending.queue(call)
+    else if (pending.mayRun(call) && !this.#answersAtOnce(call.frame, reply)) this.#accept(call)
   }
 
   /** Runs a call from its last checkpoint, whatever has become of its caller [checkpointed-call-outlives-caller]. */
   #resume(frame: CallFrame, resumedBy: Reply): void {
-    const retry = this.#jobs.find(frame.id)
+    const retry = this.#pending.find(frame.id)
     if (retry !== undefined) return void this.#prefer(retry, resumedBy)
     const refused = this.#refusalOf(frame)
     if (refused !== undefined) return resumedBy(refused)
     const isOwn = ownSenderOf(frame) === this.#init.entry.incarnation
     const alarm = isOwn ? this.log.taskQueue.alarmList.find(({ n }) => n === frame.id.n) : undefined
-    const job = this.#jobs.add(frame, resumedBy, alarm, true)
-    job?.replies.clear()
-    this.#accept(job && this.#prefer(job, resumedBy))
+    const call = this.#pending.add(frame, resumedBy, alarm, true)
+    call?.replies.clear()
+    this.#accept(call && this.#prefer(call, resumedBy))
   }
 
-  #prefer(job: Job, resumedBy: Reply): Job {
-    job.resumedBy = resumedBy
-    this.#resumed = job
-    return job
+  #prefer(call: PendingCall, resumedBy: Reply): PendingCall {
+    call.resumedBy = resumedBy
+    this.#resumed = call
+    return call
   }
 
   /** [call-moves-at-checkpoint]. In a hashed shard, the call keeps its turn until all actors leave. */
   #leaveParked(): void {
-    if (this.#stage === 'draining' && this.#jobs.turn?.isParked) this.giveUp(MOVING, INTERRUPTED)
+    if (this.#stage === 'draining' && this.#pending.turn?.isParked) this.giveUp(MOVING, INTERRUPTED)
   }
 
   /** For a call that neither waits nor runs here yet. */
   receive(frame: CallFrame, reply: Reply): void {
-    if (!this.#answersAtOnce(frame, reply)) this.#accept(this.#jobs.add(frame, reply))
+    if (!this.#answersAtOnce(frame, reply)) this.#accept(this.#pending.add(frame, reply))
   }
 
   /** See {@link CompanionParts.read}. */
@@ -374,8 +374,8 @@ export class LiveActor {
   /** Stops taking calls. Queued runs of the task queue are dropped, because the next object schedules them again. */
   pause(): void {
     this.#advance(this.#stage === 'starting' ? 'stopped' : 'paused')
-    for (const job of [...this.#jobs.waiting])
-      if (job.alarm !== undefined || isFromTaskQueue(job.frame.id)) this.#jobs.answer(job, MOVING)
+    for (const call of [...this.#pending.waiting])
+      if (call.alarm !== undefined || isFromTaskQueue(call.frame.id)) this.#pending.answer(call, MOVING)
   }
 
   /** For an object in which nothing runs any more. */
@@ -396,10 +396,11 @@ export class LiveActor {
     await this.#until(() => this.#execution.writing === 0)
     this.#advance('stopped')
     const over = this.#until(() => this.#execution.running === 0)
-    const leftMs = ({ runsSince }: Job): number => this.#shardDrain?.leftForRead(runsSince!) ?? LAST_READS_MS
-    const graceMs = this.#jobs.running().reduce((most, job) => Math.max(most, leftMs(job)), 0)
+    const leftMs = ({ runsSince }: PendingCall): number =>
+      this.#shardDrain?.leftForRead(runsSince!) ?? LAST_READS_MS
+    const graceMs = this.#pending.running().reduce((most, call) => Math.max(most, leftMs(call)), 0)
     await within(this.#init.services.clock, over, graceMs, undefined)
-    this.#jobs.interrupt('the actor is moving')
+    this.#pending.interrupt('the actor is moving')
   }
 
   #until(isOver: () => boolean): Promise<void> {
@@ -424,12 +425,12 @@ export class LiveActor {
   giveUp(answer: Answer, begun: Answer, isLost = false): void {
     if (this.#isOver) return
     this.#advance('discarded')
-    this.isBlocked = this.executor.isComputing === true && !this.#jobs.turn?.isParked
+    this.isBlocked = this.executor.isComputing === true && !this.#pending.turn?.isParked
     if (this.#execution.running > 0) this.#execution.spoil()
     this.taskQueue.stop(isLost)
     this.#knownEntered?.finisher.stop()
     this.#gate.stop()
-    this.#jobs.answerAll(answer, begun, isLost, ({ frame }) => isAdminCall(frame))
+    this.#pending.answerAll(answer, begun, isLost, ({ frame }) => isAdminCall(frame))
     this.#knownTransactions?.stop()
     this.executor.notify(true)
     this.#returned?.()
@@ -493,54 +494,54 @@ export class LiveActor {
     return new Promise((reply) => {
       if (!this.#mayBegin(frame, alarm)) reply(MOVING)
       // The actor may have resumed it from a checkpoint.
-      else if (!this.#jobs.attach(frame, reply)) this.#accept(this.#jobs.add(frame, reply, alarm))
+      else if (!this.#pending.attach(frame, reply)) this.#accept(this.#pending.add(frame, reply, alarm))
     })
   }
 
   /** Undefined: the mailbox had no room for the call. */
-  #accept(job: Job | undefined): void {
-    if (job === undefined) return
+  #accept(call: PendingCall | undefined): void {
+    if (call === undefined) return
     outside(() => {
-      if (this.#runsBeside(job.frame, job.alarm)) this.#read(job)
-      else if (job.frame.transaction === undefined || this.#transactions.admits(job)) {
-        this.#jobs.queue(job)
-        if (job.frame.transaction) this.branch?.arrived(job)
+      if (this.#runsBeside(call.frame, call.alarm)) this.#read(call)
+      else if (call.frame.transaction === undefined || this.#transactions.admits(call)) {
+        this.#pending.queue(call)
+        if (call.frame.transaction) this.branch?.arrived(call)
         this.pump()
-        if (job.isQueued && this.#isPlainRead(job.frame, job.alarm))
+        if (call.isQueued && this.#isPlainRead(call.frame, call.alarm))
           this.#overtaking?.add({
-            isWaiting: () => job.isQueued && !this.#isOver,
+            isWaiting: () => call.isQueued && !this.#isOver,
             overtake: () => {
-              this.#jobs.dequeue(job)
-              job.overtakes = true
-              this.#read(job)
+              this.#pending.dequeue(call)
+              call.overtakes = true
+              this.#read(call)
             },
           })
       }
     })
   }
 
-  #readAgain(job: Job): void {
-    job.overtakes = false
-    if (!this.#jobs.has(job)) return
-    if (job.cancellation.isCancelled) this.#jobs.answer(job, TOO_LATE)
-    else if (this.#mayBegin(job.frame)) this.#accept(job)
-    else this.#jobs.answer(job, MOVING)
+  #readAgain(call: PendingCall): void {
+    call.overtakes = false
+    if (!this.#pending.has(call)) return
+    if (call.cancellation.isCancelled) this.#pending.answer(call, TOO_LATE)
+    else if (this.#mayBegin(call.frame)) this.#accept(call)
+    else this.#pending.answer(call, MOVING)
   }
 
   /** A read needs a turn like any call, but waits for no write. */
-  #read(job: Job): void {
+  #read(call: PendingCall): void {
     const { turns, clock } = this.#init.services
-    if (this.#execution.writing === 0 && this.#shardDrain?.holds(job.frame))
-      return this.#jobs.answer(job, MOVING)
+    if (this.#execution.writing === 0 && this.#shardDrain?.holds(call.frame))
+      return this.#pending.answer(call, MOVING)
     const go = (): void => {
-      if (!this.#mayBegin(job.frame)) this.#jobs.answer(job, MOVING)
-      else if (job.replies.size === 0 || clock.now() > job.deadline)
-        this.#jobs.answer(job, TOO_LATE) // [cancel-when-nobody-waits]
-      else void turns.run(() => this.#run(job))
+      if (!this.#mayBegin(call.frame)) this.#pending.answer(call, MOVING)
+      else if (call.replies.size === 0 || clock.now() > call.deadline)
+        this.#pending.answer(call, TOO_LATE) // [cancel-when-nobody-waits]
+      else void turns.run(() => this.#run(call))
     }
     // It may come before any later transaction, so it waits only for this one [reads-wait-for-outcome].
     if (this.branch?.isVoting) void this.branch.ended.then(() => turns.wait(go))
-    else if (turns.isFree) void turns.run(() => this.#run(job))
+    else if (turns.isFree) void turns.run(() => this.#run(call))
     else turns.wait(go)
   }
 
@@ -580,7 +581,7 @@ export class LiveActor {
   }
 
   get #hasCalls(): boolean {
-    const hasAny = this.#jobs.queued > 0 && this.#isServing && !isEnding(this.log)
+    const hasAny = this.#pending.queued > 0 && this.#isServing && !isEnding(this.log)
     return hasAny && (!this.#holdsSome || this.#unheld !== undefined)
   }
 
@@ -601,14 +602,14 @@ export class LiveActor {
   }
 
   /** The next call while some are held. In a drain, none overtakes the call for which a provisional actor was made. */
-  get #unheld(): Job | undefined {
+  get #unheld(): PendingCall | undefined {
     if (this.#resumesNext) return this.#resumed
     if (!this.#holdsSome) return undefined
-    const [drain, { first, waiting }] = [this.#shardDrain, this.#jobs]
-    const mayPass = ({ frame }: Job): boolean => !this.#knownTransactions?.holds(frame)
-    const isFree = (job: Job): boolean => mayPass(job) && !drain?.holds(job.frame)
-    const job = first && isFree(first) ? first : Iterator.from(waiting).find(isFree)
-    return job && drain && this.log.absence === 'provisional' && mayPass(first!) ? first : job
+    const [drain, { first, waiting }] = [this.#shardDrain, this.#pending]
+    const mayPass = ({ frame }: PendingCall): boolean => !this.#knownTransactions?.holds(frame)
+    const isFree = (call: PendingCall): boolean => mayPass(call) && !drain?.holds(call.frame)
+    const call = first && isFree(first) ? first : Iterator.from(waiting).find(isFree)
+    return call && drain && this.log.absence === 'provisional' && mayPass(first!) ? first : call
   }
 
   #next(): Later {
@@ -628,71 +629,72 @@ export class LiveActor {
     this.#lastTurn = between === undefined ? 'call' : 'between'
     if (between !== undefined) return between()
     if (this.#isMadeForAnother) this.#execution.recordOwn(undefined, endOf(this.log), `${DELETE} `)
-    const job = this.#hasCalls ? this.#jobs.next(this.#unheld) : undefined
-    if (job === undefined) return undefined
-    if (job === this.#resumed) this.#resumed = undefined
+    const call = this.#hasCalls ? this.#pending.next(this.#unheld) : undefined
+    if (call === undefined) return undefined
+    if (call === this.#resumed) this.#resumed = undefined
     // Skip calls whose callers have given up, so that a backlog clears quickly.
     // Alarms are not in the table of calls, although the actor may be its own caller there.
-    const isExpired = job.alarm === undefined && !job.resumedBy && this.#answeredCalls.isExpired(job.frame.id)
-    if (isExpired || this.#init.services.clock.now() > job.deadline) {
-      this.#jobs.answer(job, TOO_LATE)
+    const isExpired =
+      call.alarm === undefined && !call.resumedBy && this.#answeredCalls.isExpired(call.frame.id)
+    if (isExpired || this.#init.services.clock.now() > call.deadline) {
+      this.#pending.answer(call, TOO_LATE)
       return undefined
     }
-    if (job.frame.transaction) return this.#transactions.lock(job)
-    return this.#run(job) // [one-write-at-a-time], [own-state-is-exclusive]
+    if (call.frame.transaction) return this.#transactions.lock(call)
+    return this.#run(call) // [one-write-at-a-time], [own-state-is-exclusive]
   }
 
   /** True if a call that has its turn must not run. Another run of the same work may have ended while it waited. */
-  #answersInTurn(job: Job, reply: Reply): boolean {
+  #answersInTurn(call: PendingCall, reply: Reply): boolean {
     const { log, entry, info, services } = this.#init
     const answerWith = (answer: Answer): true => {
       this.#gate.answer(answer, once(this.#gate.confirmed(log.sequence)), reply)
       return true
     }
-    if (job.frame.id.path !== '') {
-      const error = storedError(log, job.frame)
-      if (error !== undefined) this.#entered.withdrawLetter(job.frame)
+    if (call.frame.id.path !== '') {
+      const error = storedError(log, call.frame)
+      if (error !== undefined) this.#entered.withdrawLetter(call.frame)
       // The first call may be a transaction whose participants lack their parts [decision-stays-until-applied].
-      if (!error && log.taskQueue.hasCommits && this.#answeredCalls.answer(job.frame, reply)) return true
-      const known = error ?? rememberedAnswer(log, job.frame)?.answer
+      if (!error && log.taskQueue.hasCommits && this.#answeredCalls.answer(call.frame, reply)) return true
+      const known = error ?? rememberedAnswer(log, call.frame)?.answer
       if (known !== undefined) return answerWith(known)
-      const toRerun = info.readOnly.has(job.frame.method) ? undefined : answerToRerun(log, job.frame)
+      const toRerun = info.readOnly.has(call.frame.method) ? undefined : answerToRerun(log, call.frame)
       if (toRerun?.kind === 'error')
-        services.warn(entry, `a repeat of ${job.frame.method} is refused`, plainError(toRerun.error))
+        services.warn(entry, `a repeat of ${call.frame.method} is refused`, plainError(toRerun.error))
       if (toRerun !== undefined) return answerWith(toRerun)
-      job.frame = withFirstKey(log, job.frame)
+      call.frame = withFirstKey(log, call.frame)
     }
-    const { frame } = job
+    const { frame } = call
     if (frame.key !== undefined) {
       if (answerByKey(this.#init, this.#gate, frame, frame.key, reply)) return true // [keyed-write-once]
       const refused = this.#entered.entryOf(frame) ? undefined : ifNoRoom(this.#init, frame, frame.key)
       if (refused !== undefined) return answerWith(refused)
     }
-    if (this.#execution.lacksRoomFor(job)) return answerWith(tooManyAnswers(frame))
+    if (this.#execution.lacksRoomFor(call)) return answerWith(tooManyAnswers(frame))
     const mayUndo =
-      log.taskQueue.callCount > 0 && job.alarm === undefined && (frame.ofStep || isSend(frame.id))
+      log.taskQueue.callCount > 0 && call.alarm === undefined && (frame.ofStep || isSend(frame.id))
     const why = mayUndo || isFromTaskQueue(frame.id) ? this.#entered.obstacleOf(frame) : undefined
     if (why !== undefined) reply({ kind: 'retry', why })
     return why !== undefined
   }
 
-  #run(job: Job): Later {
-    const reply: Reply = (answer) => this.#jobs.answer(job, answer)
-    if (this.#answersInTurn(job, reply)) return undefined
-    const { frame } = job
-    if (isAdminCall(frame) && frame.method !== RESTORE) return void this.#makeWayFor(job)
+  #run(call: PendingCall): Later {
+    const reply: Reply = (answer) => this.#pending.answer(call, answer)
+    if (this.#answersInTurn(call, reply)) return undefined
+    const { frame } = call
+    if (isAdminCall(frame) && frame.method !== RESTORE) return void this.#makeWayFor(call)
     const absent = this.log.absence === 'provisional' && this.#refusalWhileProvisional(frame)
     if (absent)
       return void this.#gate.answer(refusal(absent), once(this.#gate.confirmed(this.log.sequence)), reply)
-    if (this.#answeredCalls.isInTurn(job.frame))
-      return isSuspect(this.#init, job) ? this.#runSuspect(job) : this.#execution.run(job)
-    this.#jobs.answer(job, { kind: 'retry', why: 'the send before it has not taken effect' })
+    if (this.#answeredCalls.isInTurn(call.frame))
+      return isSuspect(this.#init, call) ? this.#runSuspect(call) : this.#execution.run(call)
+    this.#pending.answer(call, { kind: 'retry', why: 'the send before it has not taken effect' })
     return undefined
   }
 
-  #makeWayFor(adminCall: Job): void {
+  #makeWayFor(adminCall: PendingCall): void {
     this.pause()
-    this.#jobs.queue(adminCall)
+    this.#pending.queue(adminCall)
     this.#init.delegate.administer(adminCall)
   }
 
@@ -713,16 +715,16 @@ export class LiveActor {
   get #isMadeForAnother(): boolean {
     const { absence, taskQueue, init } = this.log
     if (absence !== 'provisional' || taskQueue.callCount > 0 || !this.#hasCalls) return false
-    const { frame } = this.#jobs.first!
+    const { frame } = this.#pending.first!
     const isAlike = init && frame.init ? Buffer.compare(init, frame.init) === 0 : init === frame.init
     return !isAlike && mayCreate(this.#init.info, frame)
   }
 
-  async #runSuspect(job: Job): Promise<void> {
-    const refused = await registerSuspect(this.#init, job, this.#jobs.waiting, () => this.#isOver)
+  async #runSuspect(call: PendingCall): Promise<void> {
+    const refused = await registerSuspect(this.#init, call, this.#pending.waiting, () => this.#isOver)
     if (this.#isOver) return
-    if (!this.#mayBegin(job.frame, job.alarm)) this.#jobs.answer(job, MOVING)
-    else if (refused === undefined) await this.#execution.run(job)
-    else this.#jobs.answer(job, refused)
+    if (!this.#mayBegin(call.frame, call.alarm)) this.#pending.answer(call, MOVING)
+    else if (refused === undefined) await this.#execution.run(call)
+    else this.#pending.answer(call, refused)
   }
 }

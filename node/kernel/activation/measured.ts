@@ -9,8 +9,8 @@ import { type Outcome, RunAgain } from '../execute/executor.ts'
 import { typeOfFrame } from '../messages/error-type.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
-import type { Job } from './jobs.ts'
 import type { ActorParts } from './live-actor-init.ts'
+import type { PendingCall } from './pending-calls.ts'
 
 type ActorHere = ActorName & { readonly peer: string }
 
@@ -39,26 +39,26 @@ export class RunMeter {
 
   /** Passes the method's outcome on, after ending its span and publishing its run. `since`: when the method began. */
   measure(
-    job: Job,
+    call: PendingCall,
     since: number,
     span: RunSpan | undefined,
     outcome: Outcome | Promise<Outcome>,
   ): Outcome | Promise<Outcome> {
     if (!(outcome instanceof Promise)) {
-      this.#publish(job, since, span, failureOf(outcome))
+      this.#publish(call, since, span, failureOf(outcome))
       return outcome
     }
     return outcome.then(
-      (done) => this.measure(job, since, span, done),
+      (done) => this.measure(call, since, span, done),
       (error: unknown) => {
         if (error instanceof RunAgain) span?.end(undefined)
-        else this.#publish(job, since, span, 'INTERRUPTED')
+        else this.#publish(call, since, span, 'INTERRUPTED')
         throw error
       },
     )
   }
 
-  #publish({ frame, alarm, arrivedAt }: Job, since: number, span?: RunSpan, error?: Failure): void {
+  #publish({ frame, alarm, arrivedAt }: PendingCall, since: number, span?: RunSpan, error?: Failure): void {
     span?.end(error && errorType(error))
     const { peer, type, name } = this.#labels
     const run: MethodRan = {

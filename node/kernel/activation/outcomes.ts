@@ -24,7 +24,7 @@ import { newestOf, restore } from '../storage/read/restore.ts'
 import { VOTING_MS } from '../transaction/limits.ts'
 import type { ActivationLog } from './activation-log.ts'
 import type { Branch } from './branch.ts'
-import { MOVING } from './jobs.ts'
+import { MOVING } from './pending-calls.ts'
 import type { HostServices } from './services.ts'
 
 /** Usually the decision comes long before the first question. */

@@ -31,7 +31,7 @@ import { isSend } from './callers.ts'
 import { LONG_CALL_MS } from './drain.ts'
 import type { EnteredCalls } from './entered-calls.ts'
 import type { HookParts } from './hooks.ts'
-import type { Job } from './jobs.ts'
+import type { PendingCall } from './pending-calls.ts'
 import { isAdminCall } from './system-calls.ts'
 
 /** How often a checkpoint looks whether a full disk has room again. */
@@ -47,7 +47,7 @@ export interface ProgressParts extends HookParts {
 
 /** One run of a method that may write. */
 export interface Run {
-  readonly job: Job
+  readonly call: PendingCall
   readonly draft: TaskQueueDraft
   /** False once the run is discarded. */
   readonly goesOn: () => boolean
@@ -55,102 +55,107 @@ export interface Run {
   readonly record: (patches: Uint8Array | undefined, changes: readonly TaskQueueChange[]) => Promise<void>
 }
 
-const endedByAdmin = ({ frame: { actor, method } }: Job): Error =>
+const endedByAdmin = ({ frame: { actor, method } }: PendingCall): Error =>
   new ActorDiedError(
     `${actor} is being restarted, restored or deleted, so ${method} has ended at a checkpoint. A new call finds the state of that checkpoint, unless it was replaced`,
     { executed: 'unknown' },
   )
 
 /** For a run that begins from a checkpoint. If an earlier run has failed, the call enters the task queue again. */
-export function resume(parts: ProgressParts, job: Job, { isInterrupted }: CallEntry, last: Progress): void {
+export function resume(
+  parts: ProgressParts,
+  call: PendingCall,
+  { isInterrupted }: CallEntry,
+  last: Progress,
+): void {
   const { log, taskQueue } = parts
-  if (last.isReplaced && !isInterrupted) throw endedByAdmin(job)
-  if (!isInterrupted) return continueFrom(parts, job, last)
+  if (last.isReplaced && !isInterrupted) throw endedByAdmin(call)
+  if (!isInterrupted) return continueFrom(parts, call, last)
   const { n } = taskQueue.numberOf(last.isReplaced ? undefined : last)
-  const changes = continuing(parts, job, { ...last, n, isReplaced: undefined })
-  job.checkpointed = taskQueue.record(changes, () => log.commitTaskQueue(changes))
-  job.checkpointed.catch(() => {}) // The actor has ended here.
+  const changes = continuing(parts, call, { ...last, n, isReplaced: undefined })
+  call.checkpointed = taskQueue.record(changes, () => log.commitTaskQueue(changes))
+  call.checkpointed.catch(() => {}) // The actor has ended here.
 }
 
 /** Lets the run go on from that checkpoint, and returns the changes that store the checkpoint. */
 function continuing(
   parts: ProgressParts,
-  job: Job,
+  call: PendingCall,
   checkpoint: Omit<Progress, 'call' | 'deadline' | 'dropsResult'>,
 ): readonly TaskQueueChange[] {
   const { clock } = parts.services
-  const { id, isTimed, dropsResult } = job.frame
-  const entering = parts.entered().enter(job.frame, job.calls!.init.seed())
-  const deadline = isTimed && Math.ceil(clock.wall() + job.deadline - clock.now())
+  const { id, isTimed, dropsResult } = call.frame
+  const entering = parts.entered().enter(call.frame, call.nested!.init.seed())
+  const deadline = isTimed && Math.ceil(clock.wall() + call.deadline - clock.now())
   const progress = { ...checkpoint, call: entering.by ?? id, deadline, dropsResult }
-  continueFrom(parts, job, progress)
+  continueFrom(parts, call, progress)
   return [...entering.changes, ['checkpoint', entering.id, entering.until, progress]]
 }
 
 function continueFrom(
   { services: { clock }, entry, taskQueue }: ProgressParts,
-  job: Job,
+  call: PendingCall,
   progress: Progress,
 ): void {
-  const calls = job.calls!
+  const calls = call.nested!
   // [checkpoint-renumbers-calls]
   calls.continueWith({
     root: ownCall(entry, progress.n, '').id,
     seed: seedAt(calls.init.seed(), progress.seedId),
     lowWaterMark: () => taskQueue.lowWaterMarkAfter(progress),
   })
-  job.checkpoints = progress.count
-  job.checkpointedAt = clock.now() - Math.max(0, clock.wall() - progress.at)
-  if (isSend(job.frame.id)) job.deadline = clock.now() + NO_LIMIT_MS // Also if its actor has resumed it.
+  call.checkpoints = progress.count
+  call.checkpointedAt = clock.now() - Math.max(0, clock.wall() - progress.at)
+  if (isSend(call.frame.id)) call.deadline = clock.now() + NO_LIMIT_MS // Also if its actor has resumed it.
 }
 
 /** Resolves when the checkpoint is durable, and the method may go on. Never settles if the call moves. */
 export async function saveProgress(parts: ProgressParts, run: Run, checkpoint: Checkpoint): Promise<void> {
-  const { job, goesOn } = run
-  const { jobs, entry, services } = parts
+  const { call, goesOn } = run
+  const { pending, entry, services } = parts
   if (!goesOn())
     throw new StateError(
-      `${entry.key} has given up this run of ${job.frame.method}, so it takes no checkpoint`,
+      `${entry.key} has given up this run of ${call.frame.method}, so it takes no checkpoint`,
     )
-  if (job.checkpointError !== undefined) throw job.checkpointError
-  job.checkpointed = store(parts, run, checkpoint)
-  await job.checkpointed.catch((error: unknown) => {
+  if (call.checkpointError !== undefined) throw call.checkpointError
+  call.checkpointed = store(parts, run, checkpoint)
+  await call.checkpointed.catch((error: unknown) => {
     // The checkpoint has taken the sends out of the draft, so the method must not succeed without them.
-    job.checkpointError = error
+    call.checkpointError = error
     throw error
   })
-  if (checkpoint.patches !== undefined && job.endPoisonCheck !== undefined) {
-    job.endPoisonCheck()
-    delete job.endPoisonCheck
+  if (checkpoint.patches !== undefined && call.endPoisonCheck !== undefined) {
+    call.endPoisonCheck()
+    delete call.endPoisonCheck
     await services.poisonChecks.deregistered() // [progress-clears-blame]: the very next step may meet a crash.
   }
   const now = services.clock.now()
-  if (now >= job.deadline) job.cancellation.cancel()
-  if (job.cancellation.isCancelled) throw job.cancellation.signal.reason
-  if (Iterator.from(jobs.waiting).some(({ frame, deadline }) => isAdminCall(frame) && deadline > now))
-    throw endedByAdmin(job)
-  if (goesOn() && (!parts.isMoving() || now - job.runsSince! < LONG_CALL_MS)) return
-  Object.assign(job, { isParked: true, awaitsMove: true }) // [call-moves-at-checkpoint]
+  if (now >= call.deadline) call.cancellation.cancel()
+  if (call.cancellation.isCancelled) throw call.cancellation.signal.reason
+  if (Iterator.from(pending.waiting).some(({ frame, deadline }) => isAdminCall(frame) && deadline > now))
+    throw endedByAdmin(call)
+  if (goesOn() && (!parts.isMoving() || now - call.runsSince! < LONG_CALL_MS)) return
+  Object.assign(call, { isParked: true, awaitsMove: true }) // [call-moves-at-checkpoint]
   parts.parked()
   await new Promise(() => {})
 }
 
 /** Takes its numbers at once, because other branches of the method may go on meanwhile. */
 async function store(parts: ProgressParts, run: Run, { patches, hasUsedIds }: Checkpoint): Promise<void> {
-  const { job, draft } = run
-  const { frame } = job
+  const { call, draft } = run
+  const { frame } = call
   const { log, services, taskQueue } = parts
   const { clock, mesh } = services
   const before = parts.entered().entryOf(frame)
   const isPromised = before !== undefined || isSend(frame.id) || frame.dropsResult || frame.ofStep
   if (mesh.quota.isFull && !isPromised) throw mesh.quota.error()
-  const { changes, ofAlarm } = draft.takeChanges(job.alarm?.id)
+  const { changes, ofAlarm } = draft.takeChanges(call.alarm?.id)
   if (changes.some(([kind]) => kind === 'deleted'))
     throw new StateError(
       `${frame.actor} has called deleteSelf before a checkpoint. Call it after the last one`,
     )
-  const { seed } = job.calls!
-  const stored = continuing(parts, job, {
+  const { seed } = call.nested!
+  const stored = continuing(parts, call, {
     count: (before?.progress?.count ?? 0) + 1,
     at: Math.floor(clock.wall()),
     n: taskQueue.numberOf(hasUsedIds ? undefined : before?.progress).n, // [checkpoint-renumbers-calls]
@@ -159,6 +164,6 @@ async function store(parts: ProgressParts, run: Run, { patches, hasUsedIds }: Ch
   })
   while (mesh.quota.isFull && run.goesOn()) await sleep(clock, FULL_DISK_MS) // [promised-work-awaits-room]
   await run.record(patches, [...changes, ...stored])
-  job.fullDisk = undefined // A refusal of its last record would leave the call half done.
+  call.fullDisk = undefined // A refusal of its last record would leave the call half done.
   await log.whenDurable(log.sequence)
 }

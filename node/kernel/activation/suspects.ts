@@ -11,8 +11,8 @@ import { toFrame } from '../messages/remote-error.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { isStandIn } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
-import type { Job } from './jobs.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
+import type { PendingCall } from './pending-calls.ts'
 import { quarantinedError, workOf } from './poison-checks.ts'
 
 /** Enough to make the commits cheap, and few enough to find the culprit if their host is lost. */
@@ -20,10 +20,10 @@ const MAX_TRIED_TOGETHER = 32
 
 type Actor = Pick<LiveActorInit, 'entry' | 'info' | 'services'>
 
-export function isSuspect(actor: Actor, job: Job): boolean {
-  if (job.endPoisonCheck !== undefined || isReserved(actor.info.name)) return false
+export function isSuspect(actor: Actor, call: PendingCall): boolean {
+  if (call.endPoisonCheck !== undefined || isReserved(actor.info.name)) return false
   return (
-    (!isStandIn(actor.entry) && mayBeRetry(actor.entry, actor.services, job.frame)) || isBlamed(actor, job)
+    (!isStandIn(actor.entry) && mayBeRetry(actor.entry, actor.services, call.frame)) || isBlamed(actor, call)
   )
 }
 
@@ -34,7 +34,7 @@ export const mayBeRetry = (
   { lost = 0, key }: CallFrame,
 ): boolean => lost > 0 || (key !== undefined && mesh.registry?.shards.of(entry.key)?.crashes !== undefined)
 
-const isBlamed = ({ entry, services }: Actor, { frame }: Job): boolean =>
+const isBlamed = ({ entry, services }: Actor, { frame }: PendingCall): boolean =>
   services.poisonChecks.lostWith(entry, () => workOf(frame)) > 0
 
 /** Registers a suspect while its actor starts. Returns `reply`, wrapped to end the check. */
@@ -57,22 +57,22 @@ export function expecting(
 /** Registers the call, in one batch with the suspects queued behind it. Resolves with its refusal if it is quarantined. */
 export async function registerSuspect(
   actor: Actor,
-  job: Job,
-  waiting: Iterable<Job>,
+  call: PendingCall,
+  waiting: Iterable<PendingCall>,
   isOver: () => boolean,
 ): Promise<Answer | undefined> {
   const { entry, services } = actor
-  const tryIt = async (each: Job): Promise<void> => {
+  const tryIt = async (each: PendingCall): Promise<void> => {
     const end = await services.poisonChecks.begin(entry, workOf(each.frame)).catch(() => undefined)
     if (isOver()) end?.()
     else if (end !== undefined) each.endPoisonCheck = end
   }
   const others = [...waiting].slice(0, MAX_TRIED_TOGETHER)
   const together = others.filter((other) => isSuspect(actor, other) && !isBlamed(actor, other))
-  if (together.length === 0 || isBlamed(actor, job)) await tryIt(job)
-  else await Promise.all([job, ...together].map(tryIt))
-  if (job.endPoisonCheck !== undefined || isOver()) return undefined
-  const work = workOf(job.frame)
+  if (together.length === 0 || isBlamed(actor, call)) await tryIt(call)
+  else await Promise.all([call, ...together].map(tryIt))
+  if (call.endPoisonCheck !== undefined || isOver()) return undefined
+  const work = workOf(call.frame)
   const error = quarantinedError(entry, work)
   services.warn(entry, 'a call is quarantined', error)
   const refused = { kind: 'error', error: toFrame(error), isRefusal: true } as const

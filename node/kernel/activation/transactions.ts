@@ -31,8 +31,8 @@ import { COMMIT } from '../type/reserved.ts'
 import { Branch, type BranchParts, failed } from './branch.ts'
 import type { Later } from './execution.ts'
 import { diskFullAnswer } from './full-disk.ts'
-import { type Job, MOVING } from './jobs.ts'
 import { actorHere } from './measured.ts'
+import { MOVING, type PendingCall } from './pending-calls.ts'
 
 /** A late call of an attempt whose branch has ended would lock the actor in vain. Such calls come within moments. */
 const ENDED_ATTEMPTS = 16
@@ -43,7 +43,7 @@ export class Transactions {
   /** The attempts that have had the lock. */
   readonly #locked = new Recent(ENDED_ATTEMPTS)
   /** The calls of declared methods, from their first attempt to their end. */
-  readonly #roots = new Map<Job, Transaction>()
+  readonly #roots = new Map<PendingCall, Transaction>()
 
   constructor(parts: BranchParts) {
     this.#parts = parts
@@ -70,24 +70,24 @@ export class Transactions {
   }
 
   /** False for a call whose attempt has lost its lock here, or that cannot be the first one. It has been answered then. */
-  admits(job: Job): boolean {
-    const { frame } = job
+  admits(call: PendingCall): boolean {
+    const { frame } = call
     if (this.branch?.has(frame)) return true
     const isLost = frame.method === COMMIT || this.#locked.has(nameOfAttempt(frame.transaction!))
-    if (isLost) this.#parts.jobs.answer(job, failed(CONFLICT))
+    if (isLost) this.#parts.pending.answer(call, failed(CONFLICT))
     return !isLost
   }
 
   /** For the first call of an attempt, in its turn. Resolves when the turn is free again. */
-  lock(job: Job): Later {
-    if (!this.admits(job)) return undefined
-    const branch = this.#open(new Branch(this.#parts, job.frame.transaction!, job.frame), job)
-    branch.take(job)
-    branch.arrived(job)
+  lock(call: PendingCall): Later {
+    if (!this.admits(call)) return undefined
+    const branch = this.#open(new Branch(this.#parts, call.frame.transaction!, call.frame), call)
+    branch.take(call)
+    branch.arrived(call)
     return branch.ended
   }
 
-  #open(branch: Branch, { arrivedAt }: Job): Branch {
+  #open(branch: Branch, { arrivedAt }: PendingCall): Branch {
     const { entry, services } = this.#parts
     if (!isStandIn(entry)) this.#locked.add(branch.name, true)
     if (lockTaken.hasSubscribers)
@@ -100,21 +100,22 @@ export class Transactions {
   }
 
   /** Runs a call that belongs to a transaction, or is one. */
-  run(job: Job): Later {
-    const { frame } = job
+  run(call: PendingCall): Later {
+    const { frame } = call
     const { branch } = this
-    if (frame.transaction === undefined) return this.#roots.has(job) ? this.#attempt(job) : this.#begin(job)
-    if (!branch?.has(frame)) return void this.#parts.jobs.answer(job, failed(CONFLICT))
-    return frame.method === COMMIT ? this.#commitForApp(job, branch).catch(this.#broke) : branch.join(job)
+    if (frame.transaction === undefined)
+      return this.#roots.has(call) ? this.#attempt(call) : this.#begin(call)
+    if (!branch?.has(frame)) return void this.#parts.pending.answer(call, failed(CONFLICT))
+    return frame.method === COMMIT ? this.#commitForApp(call, branch).catch(this.#broke) : branch.join(call)
   }
 
   /** The next object finds in the log how far the commit has come. */
   readonly #broke = (error: unknown): void =>
     this.#parts.lost(`a transaction could not go on: ${textOf(error)}`)
 
-  async #commitForApp(job: Job, branch: Branch): Promise<void> {
-    const { entry, jobs, services } = this.#parts
-    const { frame } = job
+  async #commitForApp(call: PendingCall, branch: Branch): Promise<void> {
+    const { entry, pending, services } = this.#parts
+    const { frame } = call
     const calls = new TransactionCalls({
       steps: services.coordinator.steps,
       attempt: branch.attempt,
@@ -125,15 +126,15 @@ export class Transactions {
     const { participants, ranges = [] } = report(decode(frame.args))
     for (const each of participants) calls.add(each)
     for (const each of ranges) calls.addRange(each)
-    const failure = await this.#commit(job, branch, calls, encode(undefined))
+    const failure = await this.#commit(call, branch, calls, encode(undefined))
     if (failure === undefined) return
     calls.fail(failure)
     branch.abort()
-    jobs.answer(job, failed(failure))
+    pending.answer(call, failed(failure))
   }
 
   /** Resolves with undefined if the call has its record, or needs none. */
-  async #commit(job: Job, branch: Branch, calls: TransactionCalls, result: Uint8Array) {
+  async #commit(call: PendingCall, branch: Branch, calls: TransactionCalls, result: Uint8Array) {
     const { entry, log, services, execution } = this.#parts
     const voting = new Voting(services.coordinator.steps, calls, entry.key)
     const own = calls.participants.get(entry.key)
@@ -151,7 +152,7 @@ export class Transactions {
     }
     const { patches, tasks, method } = branch.changes
     const { writers } = voting
-    execution.recordEarlierTries(job)
+    execution.recordEarlierTries(call)
     const stamp = services.mesh.stamps.read()
     const { ofCommits } = services.observers
     if (own.writes > 0) for (const observer of ofCommits) observer.committing(entry.key, stamp, log)
@@ -159,7 +160,7 @@ export class Transactions {
       writers.length === 0 ? [] : [['decided', log.sequence + 1, branch.name, writers, stamp]]
     if (log.taskQueue.prepared) decision.push(['resolved'])
     // [decision-is-one-record]
-    execution.conclude(job, { result, patches, hasCalledOut: true }, [...decision, ...tasks], method)
+    execution.conclude(call, { result, patches, hasCalledOut: true }, [...decision, ...tasks], method)
     if (movesRows) {
       const durable = log.whenDurable(log.sequence)
       for (const observer of ofCommits) observer.deciding(durable)
@@ -172,74 +173,74 @@ export class Transactions {
   // The root
 
   /** The first attempt has the turn already. Resolves when that is free again, while further attempts go on. */
-  #begin(job: Job): Later {
+  #begin(call: PendingCall): Later {
     const { entry, info, services } = this.#parts
     const { clock, coordinator } = services
-    const { frame } = job
+    const { frame } = call
     const transaction = new Transaction(coordinator, {
-      since: Math.max(0, Math.floor(clock.wall() - (clock.now() - job.arrivedAt))),
+      since: Math.max(0, Math.floor(clock.wall() - (clock.now() - call.arrivedAt))),
       root: entry.key,
       method: frame.method,
-      ...(info.readOnly.has(frame.method) && !job.alarm && { isReadOnly: true }),
+      ...(info.readOnly.has(frame.method) && !call.alarm && { isReadOnly: true }),
       chain: [...frame.chain, entry.key],
       seed: () => seedOf(frame),
-      deadline: () => job.deadline,
+      deadline: () => call.deadline,
     })
     const { attempt, waits } = transaction.calls
-    const branch = this.#open(new Branch(this.#parts, attempt, frame, waits), job)
-    job.cancellation.listen(() => transaction.cancel(cancelled()))
-    this.#roots.set(job, transaction)
-    const insisting = this.#insist(job, transaction).catch(this.#broke)
+    const branch = this.#open(new Branch(this.#parts, attempt, frame, waits), call)
+    call.cancellation.listen(() => transaction.cancel(cancelled()))
+    this.#roots.set(call, transaction)
+    const insisting = this.#insist(call, transaction).catch(this.#broke)
     void insisting.finally(() => {
       transaction.end()
-      job.isRetrying = false
-      this.#roots.delete(job)
+      call.isRetrying = false
+      this.#roots.delete(call)
       this.#parts.pump()
     })
     return branch.ended
   }
 
-  async #insist(job: Job, transaction: Transaction): Promise<void> {
-    const { jobs, services, execution, isActive } = this.#parts
-    const isPatient = (): boolean => job.deadline - services.clock.now() > NO_LIMIT_MS / 2
-    for (let run = (): Later => this.#attempt(job); ; run = () => this.#parts.run(job)) {
+  async #insist(call: PendingCall, transaction: Transaction): Promise<void> {
+    const { pending, services, execution, isActive } = this.#parts
+    const isPatient = (): boolean => call.deadline - services.clock.now() > NO_LIMIT_MS / 2
+    for (let run = (): Later => this.#attempt(call); ; run = () => this.#parts.run(call)) {
       const { calls } = transaction
       const branch = this.branch?.name === calls.name ? this.branch : undefined
-      if (branch && !calls.failure) await branch.within(job, run)
+      if (branch && !calls.failure) await branch.within(call, run)
       // Another run of the same work has answered it meanwhile, or the lock was that of another object.
       const isSkipped = calls.failure === undefined && !transaction.isVoting
       if (isSkipped) calls.fail(CONFLICT)
-      if (isSkipped && branch === undefined) jobs.answer(job, MOVING)
+      if (isSkipped && branch === undefined) pending.answer(call, MOVING)
       const { failure } = calls
       if (failure !== undefined) branch?.abort()
-      if (failure === undefined || isSkipped || !jobs.has(job)) return
+      if (failure === undefined || isSkipped || !pending.has(call)) return
       // A stop waits only for an attempt that has the lock. Any other may record nothing now [nothing-after-hand-over].
       if (!isActive() && (branch === undefined || failure.setback === 'conflict'))
-        return jobs.answer(job, MOVING)
+        return pending.answer(call, MOVING)
       // [outage-uses-no-attempt]
       const isOutage = failure.error instanceof ActorUnavailableError && isPatient()
       const final = isOutage ? undefined : transaction.verdict(failure)
       if (final?.error instanceof DiskFullError || final?.error instanceof ArchiveTakenOverError)
-        return jobs.answer(job, diskFullAnswer(services.mesh.quota))
-      if (final !== undefined) return execution.conclude(job, { error: frameOf(final.error) })
-      job.isRetrying = true
-      await transaction.retry(failure, ({ waits }) => Object.assign(job, { waits }))
+        return pending.answer(call, diskFullAnswer(services.mesh.quota))
+      if (final !== undefined) return execution.conclude(call, { error: frameOf(final.error) })
+      call.isRetrying = true
+      await transaction.retry(failure, ({ waits }) => Object.assign(call, { waits }))
     }
   }
 
   /** Runs the root's method, and commits. Any failure is in the transaction's calls. */
-  async #attempt(job: Job): Promise<void> {
+  async #attempt(call: PendingCall): Promise<void> {
     const { entry, services } = this.#parts
-    const transaction = this.#roots.get(job)!
+    const transaction = this.#roots.get(call)!
     const { calls } = transaction
     const { branch } = this
     if (branch?.name !== calls.name) return calls.fail(CONFLICT)
-    const outcome: Outcome | undefined = await branch.perform(job, calls, transaction.deadline)
+    const outcome: Outcome | undefined = await branch.perform(call, calls, transaction.deadline)
     if (outcome === undefined) return
     transaction.isVoting = true
     const failure =
       'result' in outcome
-        ? await this.#commit(job, branch, calls, outcome.result)
+        ? await this.#commit(call, branch, calls, outcome.result)
         : await new Voting(services.coordinator.steps, calls, entry.key).refuse(new Thrown(outcome.error))
     if (failure !== undefined) calls.fail(branch.isOver ? CONFLICT : failure)
   }

@@ -11,7 +11,7 @@ import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { Activation } from '../activation/activation.ts'
 import { LONG_CALL_MS } from '../activation/drain.ts'
-import type { Job } from '../activation/jobs.ts'
+import type { PendingCall } from '../activation/pending-calls.ts'
 import type { HostParts } from './residents.ts'
 
 const CHECK_MS = 1000
@@ -29,8 +29,8 @@ interface Work {
 const isBusy = (work: Work | undefined): work is Work => work !== undefined && work.seenAt > work.since
 
 /** A method that waits for other actors, as that of a controller does, takes no core. */
-const isAtWork = ({ jobs, live }: Activation): boolean =>
-  jobs.running().some(({ waits }) => !waits?.actors.length) || live?.hasRunningCompanion === true
+const isAtWork = ({ pending, live }: Activation): boolean =>
+  pending.running().some(({ waits }) => !waits?.actors.length) || live?.hasRunningCompanion === true
 
 export class BusyThreads {
   readonly #init: HostParts
@@ -59,14 +59,15 @@ export class BusyThreads {
   mayMove(shard: ShardEntry): boolean {
     const { residents, clock } = this.#init
     const awake = residents.awakeIn(shard)
-    const endsSoon = (activation: Activation, { runsSince, checkpoints }: Job): boolean => {
+    const endsSoon = (activation: Activation, { runsSince, checkpoints }: PendingCall): boolean => {
       const followsOthers = runsSince! > (this.#work.get(activation)?.since ?? Number.POSITIVE_INFINITY)
       return !!checkpoints || clock.now() - runsSince! <= (followsOthers ? ROUND_MS : LONG_CALL_MS)
     }
     return (
       this.#busyAmong(awake) >= (shard.busyThreads ?? 0) &&
       awake.every(
-        (each) => !each.live?.hasRunningCompanion && each.jobs.running().every((job) => endsSoon(each, job)),
+        (each) =>
+          !each.live?.hasRunningCompanion && each.pending.running().every((call) => endsSoon(each, call)),
       )
     )
   }
@@ -89,10 +90,11 @@ export class BusyThreads {
       const awake = residents.awakeIn(shard)
       for (const each of awake) this.#observe(each, now)
       // A start may take longer than `IDLE_MS`, if it has to fetch a large state.
-      const isArriving = now - arrival.at < IDLE_MS || awake.some(({ jobs, live }) => !live && jobs.size > 0)
+      const isArriving =
+        now - arrival.at < IDLE_MS || awake.some(({ pending, live }) => !live && pending.size > 0)
       const busyThreads = Math.max(this.#busyAmong(awake), isArriving ? told : 0) // [new-worker-counts-at-once]
       if (busyThreads !== told) changed.push({ shard: key, epoch, busyThreads })
-      if (busyThreads + told > 0 || awake.some((each) => each.jobs.size > 0 || this.#work.has(each)))
+      if (busyThreads + told > 0 || awake.some((each) => each.pending.size > 0 || this.#work.has(each)))
         this.look()
     }
     if (changed.length === 0 || this.#isTelling) return

@@ -18,7 +18,7 @@ import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
 import { Batches } from '../../scheduling/command-batches.ts'
 import type { Departure } from '../activation/activation.ts'
 import { Drain, LONG_CALL_MS, tenureKey } from '../activation/drain.ts'
-import type { Job } from '../activation/jobs.ts'
+import type { PendingCall } from '../activation/pending-calls.ts'
 import { FIRST_DUE } from '../storage/inventory/cold-segment-inventory.ts'
 import { DUE } from '../storage/inventory/journal-requests.ts'
 import type { HostParts } from './residents.ts'
@@ -172,7 +172,7 @@ export class HandOvers {
     const awake = residents.awakeIn(shard)
     const left = Promise.all(awake.map((each) => each.leave(departure)))
     if (isLate) for (const each of awake) if (each.live?.isBusy) each.hurry()
-    for (const each of awake) if (each.jobs.running().some(({ awaitsMove }) => awaitsMove)) each.hurry()
+    for (const each of awake) if (each.pending.running().some(({ awaitsMove }) => awaitsMove)) each.hurry()
     await within(clock, left, LAST_CALLS_MS, undefined)
     for (const each of awake) each.hurry()
     await left
@@ -190,10 +190,10 @@ export class HandOvers {
     // Short calls that pass the hold may never cease.
     for (let slowAt = clock.now(); clock.now() - slowAt < 2 * LONG_CALL_MS; await sleep(clock, LOOK_MS)) {
       const awake = residents.awakeIn(shard)
-      const runs = awake.flatMap(({ jobs, info }) =>
-        jobs
+      const runs = awake.flatMap(({ pending, info }) =>
+        pending
           .running()
-          .filter((job) => !job.awaitsMove && !this.#needsOwnerless(job))
+          .filter((call) => !call.awaitsMove && !this.#needsOwnerless(call))
           .filter(
             ({ frame, runsSince }) => !info.readOnly.has(frame.method) || drain.leftForRead(runsSince!) > 0,
           )
@@ -216,25 +216,25 @@ export class HandOvers {
   async #awaitOnlyActor(shard: ShardEntry, departure: Departure): Promise<boolean> {
     const { residents, clock } = this.#init
     const [actor] = residents.awakeIn(shard)
-    if (!actor?.jobs.running().length) return false
+    if (!actor?.pending.running().length) return false
     void actor.leave(departure)
     while (actor.live && clock.now() < (this.deadline ?? Number.POSITIVE_INFINITY)) {
-      const runs = actor.jobs.running()
-      if (runs.length > 0 && runs.every((job) => this.#needsOwnerless(job))) return false
+      const runs = actor.pending.running()
+      if (runs.length > 0 && runs.every((call) => this.#needsOwnerless(call))) return false
       await sleep(clock, LOOK_MS)
     }
     return actor.live !== undefined
   }
 
   /** [no-wait-for-ownerless], also by way of other actors here. Only a leaving peer is in such a hurry. */
-  #needsOwnerless({ waits }: Job, seen = new Set<ActorKey>()): boolean {
+  #needsOwnerless({ waits }: PendingCall, seen = new Set<ActorKey>()): boolean {
     const { residents, mesh } = this.#init
     if (this.deadline === undefined || waits === undefined) return false
     return waits.actors.some((actor) => {
       if (seen.has(actor)) return false
       seen.add(actor)
-      const runs = residents.awake.get(actor)?.jobs.running() ?? []
-      return mesh.whyNoOwner(actor) !== '' || runs.some((job) => this.#needsOwnerless(job, seen))
+      const runs = residents.awake.get(actor)?.pending.running() ?? []
+      return mesh.whyNoOwner(actor) !== '' || runs.some((call) => this.#needsOwnerless(call, seen))
     })
   }
 

@@ -21,8 +21,8 @@ import { type Activity, type ActivityDetails, IDLE } from '../activation/activit
 import type { ActorModule, Companion } from '../activation/actor-module.ts'
 import { standingOf } from '../activation/callers.ts'
 import type { Conversion } from '../activation/converter.ts'
-import type { Jobs } from '../activation/jobs.ts'
 import { outcomeOf } from '../activation/outcomes.ts'
+import type { PendingCalls } from '../activation/pending-calls.ts'
 import { START } from '../activation/poison-checks.ts'
 import { callerGone, inCycle, leavesWithCaller, noSuchActor } from '../call/call-errors.ts'
 import type { Holder } from '../call/cycles.ts'
@@ -160,7 +160,7 @@ export class Host {
   /** What the calls of the actors here are doing. */
   *activity(): Iterable<readonly [ActorKey, Activity]> {
     for (const key of this.#init.backlog.actors) {
-      const activity = this.#activations.get(key)?.jobs.activity()
+      const activity = this.#activations.get(key)?.pending.activity()
       if (activity !== undefined) yield [key, activity]
     }
   }
@@ -196,9 +196,9 @@ export class Host {
   look(actor: ActorKey): ActivityDetails | undefined {
     const activation = this.#activations.get(actor)
     if (activation === undefined) return undefined
-    const { jobs, log } = activation
+    const { pending, log } = activation
     const unsaved = log.saved?.unsaved ?? 0
-    return { ...(jobs.activity() ?? IDLE), running: activation.runs(), problem: jobs.problem, unsaved }
+    return { ...(pending.activity() ?? IDLE), running: activation.runs(), problem: pending.problem, unsaved }
   }
 
   /** Writes what the actor has deferred, and waits up to {@link SAVE_MS} until it is durable. */
@@ -209,7 +209,7 @@ export class Host {
   }
 
   problemOf(actor: ActorKey): string {
-    return this.#activations.get(actor)?.jobs.problem ?? ''
+    return this.#activations.get(actor)?.pending.problem ?? ''
   }
 
   savedOf(actor: ActorKey): Saved | undefined {
@@ -381,17 +381,17 @@ export class Host {
   cancel(frame: CancelFrame): void {
     this.#seen.end(frame.token, 'cancelled')
     this.#early.drop(frame.token)
-    for (const jobs of this.#jobsOf(frame.actor)) jobs.cancel(frame)
+    for (const pending of this.#pendingOf(frame.actor)) pending.cancel(frame)
   }
 
   poll(frame: PollFrame): void {
-    for (const jobs of this.#jobsOf(frame.actor)) jobs.poll(frame)
+    for (const pending of this.#pendingOf(frame.actor)) pending.poll(frame)
   }
 
   /** The run for which a call has to wait. Undefined if the call is not here, or has returned. */
   holder(call: Pick<CancelFrame, 'actor' | 'id'>): Holder | undefined {
-    return this.#jobsOf(call.actor)
-      .map((jobs) => jobs.holder(call.id))
+    return this.#pendingOf(call.actor)
+      .map((pending) => pending.holder(call.id))
       .find((holder) => holder !== undefined)
   }
 
@@ -404,7 +404,7 @@ export class Host {
       ...(frame.isOwn && { report: { participants: [], workMs: 0 } }),
     }
     if (holder?.isQueued === true && holder.waits?.mark === frame.run)
-      for (const jobs of this.#jobsOf(frame.actor)) jobs.refuse(frame.id, answer)
+      for (const pending of this.#pendingOf(frame.actor)) pending.refuse(frame.id, answer)
   }
 
   /** The name's shard, if it is here in that epoch, and its hand-over has not begun. */
@@ -527,9 +527,9 @@ export class Host {
   }
 
   /** The calls of the actor, and those of its stand-ins. */
-  #jobsOf(actor: ActorKey): readonly Jobs[] {
-    const own = this.#activations.get(actor)?.jobs
-    return [...(own ? [own] : []), ...this.standIns.jobs(actor)]
+  #pendingOf(actor: ActorKey): readonly PendingCalls[] {
+    const own = this.#activations.get(actor)?.pending
+    return [...(own ? [own] : []), ...this.standIns.pending(actor)]
   }
 
   /** Checks the shard and the caller. life.ts decides all that depends on the actor itself. */
@@ -564,9 +564,9 @@ export class Host {
   ): boolean {
     const hasLeft = target?.isLeaving ?? !this.#residents.isOpen(shard)
     const [from] = chain
-    if (!hasLeft || from === undefined || chain.length > 1 || target?.jobs.find(id)) return false
+    if (!hasLeft || from === undefined || chain.length > 1 || target?.pending.find(id)) return false
     const caller = this.#residents.inMemory(from, shard)?.activation
-    return caller?.isLeaving === true && caller.jobs.hook?.actors.includes(actor) === true
+    return caller?.isLeaving === true && caller.pending.hook?.actors.includes(actor) === true
   }
 
   #deliver(activation: Activation, frame: CallFrame, reply: Reply): void {

@@ -135,7 +135,7 @@ export class Passivator implements ActivationUse {
     const isCrowded = size > limits.crowd && now - usedAt >= CROWD_IDLE_MS
     if (!isShort && !isCrowded) return false
     const idleMs = CROWD_IDLE_MS * Math.floor(weightOf(activation) / ACTOR_BYTES)
-    const isIdle = activation.info.idleMs === undefined && now - activation.jobs.usedAt >= idleMs
+    const isIdle = activation.info.idleMs === undefined && now - activation.pending.usedAt >= idleMs
     if (isShort || isIdle) activation.passivate(true)
     if (isShort) for (const companion of activation.live?.companions ?? []) companion.shed?.()
     // One that stays goes to the end, so that it hides no others.

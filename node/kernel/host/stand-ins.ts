@@ -14,9 +14,9 @@ import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { LAST_READS_MS } from '../activation/drain.ts'
-import { Jobs } from '../activation/jobs.ts'
 import { LiveActor } from '../activation/live-actor.ts'
 import type { LiveActorInit } from '../activation/live-actor-init.ts'
+import { PendingCalls } from '../activation/pending-calls.ts'
 import { quarantinedError, START } from '../activation/poison-checks.ts'
 import { standInsLost } from '../call/call-errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
@@ -65,14 +65,14 @@ export class StandIns {
   }
 
   /** The calls of the stand-ins of one actor. */
-  jobs(actor: ActorKey): readonly Jobs[] {
-    return (this.#all.get(actor) ?? []).map(({ jobs }) => jobs)
+  pending(actor: ActorKey): readonly PendingCalls[] {
+    return (this.#all.get(actor) ?? []).map(({ pending }) => pending)
   }
 
   /** The running reads of the app's classes. */
   reads(): readonly object[] {
     const ofApp = [...this.#all.values()].flat().filter(({ info }) => !isReserved(info.name))
-    return ofApp.flatMap(({ jobs }) => jobs.running())
+    return ofApp.flatMap(({ pending }) => pending.running())
   }
 
   receive(frame: CallFrame, reply: Reply): void {
@@ -135,7 +135,7 @@ class StandIn {
   /** The encoded arguments of its constructor. */
   readonly init: Uint8Array
   readonly info: TypeInfo
-  readonly jobs: Jobs
+  readonly pending: PendingCalls
   readonly #services: HostParts
   readonly #over = new AbortController()
   /** Resolves when it serves, or has failed. */
@@ -151,7 +151,7 @@ class StandIn {
     this.entry = entry
     this.info = info
     this.#services = services
-    this.jobs = new Jobs(services, this)
+    this.pending = new PendingCalls(services, this)
     this.#started = Promise.resolve()
       .then(() => this.#startUnlessQuarantined())
       .catch((error: unknown) =>
@@ -178,11 +178,11 @@ class StandIn {
   }
 
   receive(frame: CallFrame, reply: Reply): void {
-    this.jobs.touch()
-    if (this.jobs.attach(frame, reply)) return
+    this.pending.touch()
+    if (this.pending.attach(frame, reply)) return
     if (this.#live !== undefined) return this.#live.receive(frame, reply)
-    const job = this.jobs.add(frame, reply)
-    if (job !== undefined) this.jobs.queue(job)
+    const call = this.pending.add(frame, reply)
+    if (call !== undefined) this.pending.queue(call)
   }
 
   async use(work: (standIn: StandIn) => Promise<void>): Promise<void> {
@@ -192,7 +192,7 @@ class StandIn {
       await work(this)
     } finally {
       this.#users--
-      this.jobs.touch()
+      this.pending.touch()
     }
   }
 
@@ -200,19 +200,19 @@ class StandIn {
     const { clock } = this.#services
     const now = clock.now()
     const isUsed = this.#users > 0 || this.#live?.companions.some(({ isBusy }) => isBusy)
-    if (this.jobs.size === 0 && !isUsed && now - this.jobs.usedAt >= LOOK_MS)
+    if (this.pending.size === 0 && !isUsed && now - this.pending.usedAt >= LOOK_MS)
       return this.end(lost('it has ended')) // [stand-in-expires]
     this.#createdAt = this.#mayExist ? (this.#createdAt ?? now) : undefined
     if (now - (this.#createdAt ?? now) < LAST_READS_MS) return
     this.#createdAt = undefined
-    this.jobs.interrupt(CREATED) // [stand-in-yields-to-actor]
+    this.pending.interrupt(CREATED) // [stand-in-yields-to-actor]
   }
 
   end(answer: Answer): void {
-    for (const job of this.jobs.running()) job.cancellation.cancel()
+    for (const call of this.pending.running()) call.cancellation.cancel()
     this.#over.abort(answer)
     this.#live?.abandon(answer)
-    this.jobs.answerAll(answer)
+    this.pending.answerAll(answer)
   }
 
   get #mayExist(): boolean {
@@ -236,7 +236,7 @@ class StandIn {
   }
 
   async #start(): Promise<void> {
-    const { entry, info, jobs } = this
+    const { entry, info, pending } = this
     const services = this.#services
     const { isGone, makeRef } = services
     const executor = await services.openExecutor({
@@ -270,7 +270,7 @@ class StandIn {
       executor,
       log,
       journal: { ...NO_JOURNAL, confirm: () => services.journals.confirm(entry.options.class) },
-      jobs,
+      pending,
       services,
       restored: false,
       delegate: {

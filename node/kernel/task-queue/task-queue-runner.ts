@@ -37,7 +37,7 @@ export interface TaskQueueDelegate {
   readonly entry: ActorEntry
   readonly info: TypeInfo
   readonly log: ActorLog
-  readonly jobs: { readonly owner: { used?(): void } }
+  readonly pending: { readonly owner: { used?(): void } }
   readonly journal: Pick<JournalSide, 'confirm'>
   readonly services: {
     readonly taskQueue: TaskQueueServices
@@ -390,7 +390,7 @@ export class TaskQueueRunner {
       // Only now does every later owner know the send under this number [send-after-commit].
       if (entry !== undefined && !this.#stopped) this.#send(entry)
     }
-    if (this.lines > lines) this.#init.jobs.owner.used?.() // Deliveries have a weight.
+    if (this.lines > lines) this.#init.pending.owner.used?.() // Deliveries have a weight.
   }
 
   /** The task numbers to close once these changes are acknowledged. */

@@ -144,7 +144,7 @@ class Evacuation {
     const log: ActivationLog = new ActivationLog(entry, {
       services: this.#init,
       find: async () => newest,
-      jobs: { report: () => {}, waiting: [] },
+      pending: { report: () => {}, waiting: [] },
       staysAwake: true, // Only the class could tell that an actor without a due time may sleep.
       owner: { fail: (error) => log.fail(error) },
     })

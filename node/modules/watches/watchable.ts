@@ -51,7 +51,7 @@ export async function admit(parts: WatchableParts, frame: WatchFrame): Promise<A
   if (isEnding(last)) return 'it is being deleted'
   if (!isKept(last)) {
     if (info.hasStandIns || frame.depth) return entryIn(shard, actor, NO_INCARNATION)
-    if ((activation?.jobs.size ?? 0) > 0) return 'it is being created'
+    if ((activation?.pending.size ?? 0) > 0) return 'it is being created'
   }
   const error = isKept(last) ? wasStopped(actor) : notFound(actor, info.creates)
   // Another owner may have created the actor by now.

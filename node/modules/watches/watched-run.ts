@@ -1,4 +1,4 @@
-// One run of a watched method. It is a read without a caller: it has no job, and does not count as a use of the actor.
+// One run of a watched method. It is a read without a caller: it is no `PendingCall`, and does not count as a use of the actor.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'

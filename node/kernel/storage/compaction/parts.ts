@@ -16,7 +16,7 @@ import type { JournalWriter } from '../write/journal-writer.ts'
 /** An activation, as compaction sees it. */
 interface RecordWriter {
   readonly log: { readonly now: ActorLog | undefined }
-  readonly jobs: { readonly usedAt: number }
+  readonly pending: { readonly usedAt: number }
   vacate(goes: (link: Link) => boolean): Promise<unknown>
 }
 

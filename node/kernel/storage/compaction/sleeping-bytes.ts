@@ -23,7 +23,7 @@ export async function sleepingBytes(
   const isNeeded = (resident: StoredName, record: BlockEntry, block: number): boolean | Promise<boolean> => {
     const { last, activation, newest, written } = resident
     if (last?.incarnation !== record.incarnation) return false
-    const isInUse = activation !== undefined && clock.now() - activation.jobs.usedAt < IN_USE_MS
+    const isInUse = activation !== undefined && clock.now() - activation.pending.usedAt < IN_USE_MS
     const isInChain = linksOf(written).some((link) => link.journal === journal && link.blocks.includes(block))
     const rewritesSoon =
       activation?.log.now?.rewritesSoon ??

@@ -5,12 +5,12 @@ import { defaultLimits } from '../../limits/runtime-limits.ts'
 import { realClock } from '../../ports/real-world.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { Backlog } from './backlog.ts'
-import { Jobs } from './jobs.ts'
+import { PendingCalls } from './pending-calls.ts'
 
 const limits = { ...defaultLimits, mailboxLimit: 10 }
 const backlog = new Backlog(realClock, { waitedMs: 0 }, limits)
-const newJobs = (): Jobs =>
-  new Jobs({ clock: realClock, limits, backlog, isGone: () => false }, { hasObject: true })
+const newPending = (): PendingCalls =>
+  new PendingCalls({ clock: realClock, limits, backlog, isGone: () => false }, { hasObject: true })
 const frameOf = (id: CallId): CallFrame =>
   ({ id, chain: [] as CallFrame['chain'], token: '', args: new Uint8Array(), leftMs: 1000 }) as CallFrame
 
@@ -24,37 +24,37 @@ test.each([
     { caller: parseBootId('b/1'), n: 7, path: '' },
     { caller: parseBootId('a/1'), n: 7, path: 'nested' },
   ]
-  const jobs = newJobs()
+  const pending = newPending()
   const answered: number[] = []
-  const isHere = (id: CallId): boolean => jobs.attach(frameOf(id), () => {})
+  const isHere = (id: CallId): boolean => pending.attach(frameOf(id), () => {})
   const all = ids.map((id, at) => {
     expect(isHere(id)).toBe(false)
-    return jobs.add(frameOf(id), () => void answered.push(at))!
+    return pending.add(frameOf(id), () => void answered.push(at))!
   })
   for (const at of order) {
-    for (const _ of ['once', 'again']) jobs.answer(all[at]!, { kind: 'retry', why: '' })
+    for (const _ of ['once', 'again']) pending.answer(all[at]!, { kind: 'retry', why: '' })
     expect(ids.map(isHere)).toEqual(ids.map((_, n) => !answered.includes(n)))
   }
   expect(answered).toEqual(order)
 })
 
 test('[dropped-object-is-silent] a late answer of a former object leaves the same call at its successor alone', () => {
-  const jobs = newJobs()
+  const pending = newPending()
   const frame = frameOf({ caller: parseBootId('a/1'), n: 7, path: '' })
   const answers: string[] = []
-  const former = jobs.add(frame, ({ kind }) => void answers.push(`former ${kind}`))!
-  jobs.answerAll({ kind: 'lost', why: '' })
-  const again = jobs.add(frame, ({ kind }) => void answers.push(`again ${kind}`))!
-  jobs.answer(former, { kind: 'retry', why: '' })
-  jobs.answer(again, { kind: 'result', result: new Uint8Array() })
+  const former = pending.add(frame, ({ kind }) => void answers.push(`former ${kind}`))!
+  pending.answerAll({ kind: 'lost', why: '' })
+  const again = pending.add(frame, ({ kind }) => void answers.push(`again ${kind}`))!
+  pending.answer(former, { kind: 'retry', why: '' })
+  pending.answer(again, { kind: 'result', result: new Uint8Array() })
   expect(answers).toEqual(['former lost', 'again result'])
 })
 
 test('sends that follow others take at most half of the room, and calls get the rest', () => {
-  const jobs = newJobs()
+  const pending = newPending()
   const added = (caller: CallerId, more: Partial<CallFrame>): number =>
     Array.from({ length: 20 }, (_, n) => ({ ...frameOf({ caller, n, path: '' }), ...more })).filter((frame) =>
-      jobs.add(frame, () => {}),
+      pending.add(frame, () => {}),
     ).length
   const actor = actorKey('Inbox', 'x')
   expect(added(actorCaller(actor, 1), { actor, after: 0 })).toBe(5)
@@ -62,14 +62,14 @@ test('sends that follow others take at most half of the room, and calls get the 
 })
 
 test('the backlog lists an actor from its first unanswered call to its last', () => {
-  const jobs = newJobs()
+  const pending = newPending()
   const actor = actorKey('Inbox', 'listed')
   const calls = [1, 2].map(
-    (n) => jobs.add({ ...frameOf({ caller: parseBootId('a/1'), n, path: '' }), actor }, () => {})!,
+    (n) => pending.add({ ...frameOf({ caller: parseBootId('a/1'), n, path: '' }), actor }, () => {})!,
   )
-  for (const job of calls) {
+  for (const call of calls) {
     expect([...backlog.actors]).toContain(actor)
-    jobs.drop(job)
+    pending.drop(call)
   }
   expect([...backlog.actors]).not.toContain(actor)
 })

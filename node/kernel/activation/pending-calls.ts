@@ -43,7 +43,7 @@ export const MOVING: Answer = { kind: 'retry', why: 'the actor is moving' }
 export const TOO_LATE: Answer = { kind: 'retry', why: 'it waited too long' }
 const RUNNING: Answer = { kind: 'running' }
 
-export interface Job {
+export interface PendingCall {
   /** Its call's ID as text. It is kept, because a new string would be hashed again for each lookup. */
   readonly name: string
   /** A rerun's call goes on under the ID of the first call, once that is found [rerun-finds-first-call]. */
@@ -56,9 +56,9 @@ export interface Job {
   awaitedUntil: number
   /** When it is cancelled. That is later than `awaitedUntil` if its actor finishes it without a caller. */
   deadline: number
-  /** Set while its method waits for something; see {@link Jobs.whileWanted}. */
+  /** Set while its method waits for something; see {@link PendingCalls.whileWanted}. */
   timer?: { cancel(): void } | undefined
-  /** Set if the job runs an alarm, not a call. */
+  /** Set if the call runs an alarm, not a call. */
   readonly alarm: AlarmEntry | undefined
   /** It waits in the mailbox. */
   isQueued: boolean
@@ -83,7 +83,7 @@ export interface Job {
   /** The calls for which its run waits, once it has begun. */
   waits?: Waits
   /** Set once it has begun. */
-  calls?: NestedCalls | undefined
+  nested?: NestedCalls | undefined
   /** It is in the task queue, so its callers cannot cancel it any more [enqueued-call-finishes]. */
   isEntered?: true
   /** How many checkpoints its call has taken, also in earlier runs (progress.ts). */
@@ -109,26 +109,33 @@ export interface Job {
 }
 
 /** False for a run from the task queue. */
-export const hasCaller = ({ alarm, frame }: Job): boolean => alarm === undefined && !isFromTaskQueue(frame.id)
+export const hasCaller = ({ alarm, frame }: PendingCall): boolean =>
+  alarm === undefined && !isFromTaskQueue(frame.id)
 
 /** Sends the answer to every waiting attempt. */
-export function tell({ replies, resumedBy }: Job, answer: Answer): void {
+export function tell({ replies, resumedBy }: PendingCall, answer: Answer): void {
   resumedBy?.(answer)
   for (const reply of replies.values()) reply(answer)
 }
 
-/** [only-computations-run-long], for a job whose method runs or has just ended. */
-export function isComputation({ isInThread, checkpointedAt = -Infinity, waits }: Job, now: number): boolean {
+/** [only-computations-run-long], for a call whose method runs or has just ended. */
+export function isComputation(
+  { isInThread, checkpointedAt = -Infinity, waits }: PendingCall,
+  now: number,
+): boolean {
   return (
     isInThread === true || now - Math.max(checkpointedAt, waits?.computedAt ?? -Infinity) < DEFAULT_TIMEOUT_MS
   )
 }
 
 /**
- * Such a job renews its own lease, because it has to be finished even if its caller has died [enqueued-call-finishes]. A caller
+ * Such a call renews its own lease, because it has to be finished even if its caller has died [enqueued-call-finishes]. A caller
  * that has cancelled it, or set a time-out, does not want it to go on for hours.
  */
-function outlivesCaller({ frame, isEntered, replies, checkpoints }: Job, { isGone }: Services): boolean {
+function outlivesCaller(
+  { frame, isEntered, replies, checkpoints }: PendingCall,
+  { isGone }: Services,
+): boolean {
   const { id, key, ofStep, isTimed } = frame
   if (isFromTaskQueue(id)) return true
   if (isTimed) return false
@@ -136,9 +143,9 @@ function outlivesCaller({ frame, isEntered, replies, checkpoints }: Job, { isGon
   return isEntered === true && replies.size > 0
 }
 
-function unwatch(job: Job): void {
-  job.timer?.cancel()
-  job.timer = undefined
+function unwatch(call: PendingCall): void {
+  call.timer?.cancel()
+  call.timer = undefined
 }
 
 const nameOf = ({ caller, n, path }: CallId): string => `${caller} ${n} ${identityOf(path)}`
@@ -156,32 +163,32 @@ const CROWD = 100
 /** A sender makes a new attempt each time that it wakes, and only the latest counts. A few cover frames that come late. */
 const SEND_ATTEMPTS = 4
 
-const NO_JOBS: readonly Job[] = []
+const NO_CALLS: readonly PendingCall[] = []
 
 type Services = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
 
 /** An activation, or a stand-in. */
-interface JobsOwner {
+interface PendingCallsOwner {
   /** An object takes the calls. */
   readonly hasObject: boolean
   readonly isComputing?: boolean
   used?(): void
 }
 
-export class Jobs {
-  readonly owner: JobsOwner
+export class PendingCalls {
+  readonly owner: PendingCallsOwner
   readonly #services: Services
   readonly #clock: Clock
   /** Undefined while it is empty: a host has many idle actors. */
-  #jobs: Map<string, Job> | undefined
+  #byName: Map<string, PendingCall> | undefined
   /** Calls with an idempotency key or a session, by `placeOf(key)`. Made on demand. */
-  #keyed: Map<string, readonly Job[]> | undefined
-  readonly #mailbox = new Mailbox<Job>()
+  #keyed: Map<string, readonly PendingCall[]> | undefined
+  readonly #mailbox = new Mailbox<PendingCall>()
   /** [oldest-joins-first] */
-  #joining = NO_JOBS
+  #joining = NO_CALLS
   readonly #patience = new Patience()
   /** The last call that had its turn, until it is answered. */
-  #turn: Job | undefined
+  #turn: PendingCall | undefined
   /** Made once: thousands of calls may be refused in one round of the event loop, and an error costs more than a call. */
   #fullAnswer: Answer | undefined
   #usedAt = 0
@@ -191,7 +198,7 @@ export class Jobs {
   /** The calls that the latest hook or the deletion waits for, while the queued calls wait for that. */
   hook: Waits | undefined
 
-  constructor(services: Services, owner: JobsOwner) {
+  constructor(services: Services, owner: PendingCallsOwner) {
     this.#services = services
     this.#clock = services.clock
     this.owner = owner
@@ -199,29 +206,29 @@ export class Jobs {
 
   /** Number of calls. */
   get size(): number {
-    return this.#jobs?.size ?? 0
+    return this.#byName?.size ?? 0
   }
   /** Number of calls in the mailbox. */
   get queued(): number {
     return this.#mailbox.size + this.#joining.length
   }
   /** The calls in the mailbox, in the order of their turns. */
-  get waiting(): Iterable<Job> {
+  get waiting(): Iterable<PendingCall> {
     return this.#joining.length === 0 ? this.#mailbox : this.#all()
   }
-  *#all(): Iterable<Job> {
+  *#all(): Iterable<PendingCall> {
     yield* this.#joining
     yield* this.#mailbox
   }
   /** Those that belong to transactions, the oldest first. */
-  get joining(): readonly Job[] {
+  get joining(): readonly PendingCall[] {
     return this.#joining
   }
-  get first(): Job | undefined {
+  get first(): PendingCall | undefined {
     const [oldest] = this.#joining
-    for (const job of this.#mailbox) {
-      const arrivedAt = oldest && this.#clock.wall() - (this.#clock.now() - job.arrivedAt)
-      return arrivedAt === undefined || arrivedAt < oldest!.frame.transaction!.since ? job : oldest
+    for (const call of this.#mailbox) {
+      const arrivedAt = oldest && this.#clock.wall() - (this.#clock.now() - call.arrivedAt)
+      return arrivedAt === undefined || arrivedAt < oldest!.frame.transaction!.since ? call : oldest
     }
     return oldest
   }
@@ -234,7 +241,7 @@ export class Jobs {
     return this.#problem
   }
   /** The running call for which the mailbox waits. */
-  get turn(): Job | undefined {
+  get turn(): PendingCall | undefined {
     return this.#turn?.runsSince === undefined ? undefined : this.#turn
   }
 
@@ -246,43 +253,49 @@ export class Jobs {
 
   /** True if the same call is here already; then this attempt gets its answer, too [retry-joins-call]. */
   attach(frame: CallFrame, reply: Reply): boolean {
-    const job = this.find(frame.id)
-    if (job === undefined) return false
-    if (!job.replies.has(frame.token)) job.replies.set(frame.token, reply)
-    if (job.replies.size > SEND_ATTEMPTS && isSend(frame.id))
-      job.replies.delete(job.replies.keys().next().value!)
-    this.#extend(job, frame.leftMs)
-    this.#tellProblem(job)
-    if (this.#runsLong(job)) job.replies.get(frame.token)?.(RUNNING)
+    const call = this.find(frame.id)
+    if (call === undefined) return false
+    if (!call.replies.has(frame.token)) call.replies.set(frame.token, reply)
+    if (call.replies.size > SEND_ATTEMPTS && isSend(frame.id))
+      call.replies.delete(call.replies.keys().next().value!)
+    this.#extend(call, frame.leftMs)
+    this.#tellProblem(call)
+    if (this.#runsLong(call)) call.replies.get(frame.token)?.(RUNNING)
     return true
   }
 
   /** Renews the lease of a call (call/long-calls.ts). */
   poll({ id, token, leftMs }: PollFrame): void {
-    const job = this.find(id)
-    const reply = job?.replies.get(token)
+    const call = this.find(id)
+    const reply = call?.replies.get(token)
     // Without an answer, a caller that is over sends the whole call, and learns that it has expired.
-    if (job === undefined || reply === undefined || this.#services.isGone(id.caller) || !this.#runsLong(job))
+    if (
+      call === undefined ||
+      reply === undefined ||
+      this.#services.isGone(id.caller) ||
+      !this.#runsLong(call)
+    )
       return
-    this.#extend(job, leftMs)
+    this.#extend(call, leftMs)
     reply(RUNNING)
   }
 
-  /** A caller waits for the job for `leftMs` more. */
-  #extend(job: Job, leftMs: number): void {
-    job.awaitedUntil = Math.max(job.awaitedUntil, this.#clock.now() + leftMs)
+  /** A caller waits for the call for `leftMs` more. */
+  #extend(call: PendingCall, leftMs: number): void {
+    call.awaitedUntil = Math.max(call.awaitedUntil, this.#clock.now() + leftMs)
     // The running call has to last as long as its repeat waits [repeats-share-answer].
-    for (const each of [job, ...this.#twinsOf(job)]) each.deadline = Math.max(each.deadline, job.awaitedUntil)
+    for (const each of [call, ...this.#twinsOf(call)])
+      each.deadline = Math.max(each.deadline, call.awaitedUntil)
   }
 
   /** [only-computations-run-long] */
-  #runsLong(job: Job): boolean {
-    if (!job.isQueued) return this.#computes(job)
-    return !job.frame.transaction && !job.frame.system && this.#isHeldByComputation()
+  #runsLong(call: PendingCall): boolean {
+    if (!call.isQueued) return this.#computes(call)
+    return !call.frame.transaction && !call.frame.system && this.#isHeldByComputation()
   }
 
-  #computes(job: Job): boolean {
-    return job.runsSince !== undefined && isComputation(job, this.#clock.now())
+  #computes(call: PendingCall): boolean {
+    return call.runsSince !== undefined && isComputation(call, this.#clock.now())
   }
 
   #isHeldByComputation(): boolean {
@@ -291,8 +304,13 @@ export class Jobs {
     return isHeld
   }
 
-  /** Makes the job for a new call. Undefined if there was no room; then the call has been answered. `isOwn`: the actor itself begins it. */
-  add(frame: CallFrame, reply: Reply, alarm?: AlarmEntry, isOwn = alarm !== undefined): Job | undefined {
+  /** Makes the call for a new call. Undefined if there was no room; then the call has been answered. `isOwn`: the actor itself begins it. */
+  add(
+    frame: CallFrame,
+    reply: Reply,
+    alarm?: AlarmEntry,
+    isOwn = alarm !== undefined,
+  ): PendingCall | undefined {
     // An admin call gets in although the calls of a broken actor have filled the mailbox.
     const isExempt = isOwn || isFromTaskQueue(frame.id) || frame.system === true
     const refused = isExempt ? undefined : this.#admit(frame)
@@ -301,7 +319,7 @@ export class Jobs {
       return undefined
     }
     const arrivedAt = this.#clock.now()
-    const job: Job = {
+    const call: PendingCall = {
       name: nameOf(frame.id),
       frame,
       replies: new Map<string, Reply>().set(frame.token, reply),
@@ -316,66 +334,67 @@ export class Jobs {
       heldBytes: 0,
       isRecorded: false,
     }
-    this.#jobs ??= new Map()
-    this.#jobs.set(job.name, job)
+    this.#byName ??= new Map()
+    this.#byName.set(call.name, call)
     this.#services.backlog.add(frame)
     if (frame.key !== undefined) {
-      this.#setWithKey(frame.key, [...this.withKey(frame.key), job])
-      this.#extend(job, frame.leftMs)
+      this.#setWithKey(frame.key, [...this.withKey(frame.key), call])
+      this.#extend(call, frame.leftMs)
     }
-    return job
+    return call
   }
 
-  /** Counts the bytes in the backlog until the job ends [bounded-backlog]. */
-  addBytes(job: Job, bytes: number): void {
-    if (!this.has(job)) return
-    job.heldBytes += bytes
+  /** Counts the bytes in the backlog until the call ends [bounded-backlog]. */
+  addBytes(call: PendingCall, bytes: number): void {
+    if (!this.has(call)) return
+    call.heldBytes += bytes
     this.#services.backlog.grow(bytes)
   }
 
   /** The calls here with that key, or that number of a session. */
-  withKey(key: CallKey): readonly Job[] {
+  withKey(key: CallKey): readonly PendingCall[] {
     return this.#keyed?.get(placeOf(key)) ?? []
   }
 
-  #setWithKey(key: CallKey, jobs: readonly Job[]): void {
+  #setWithKey(key: CallKey, calls: readonly PendingCall[]): void {
     this.#keyed ??= new Map()
-    if (jobs.length === 0) this.#keyed.delete(placeOf(key))
-    else this.#keyed.set(placeOf(key), jobs)
+    if (calls.length === 0) this.#keyed.delete(placeOf(key))
+    else this.#keyed.set(placeOf(key), calls)
   }
 
   /** The other calls here with the same key, method and arguments. */
-  #twinsOf(job: Job): readonly Job[] {
-    const { key } = job.frame
+  #twinsOf(call: PendingCall): readonly PendingCall[] {
+    const { key } = call.frame
     if (key === undefined) return []
-    return this.withKey(key).filter((other) => other !== job && other.frame.key?.digest === key.digest)
+    return this.withKey(key).filter((other) => other !== call && other.frame.key?.digest === key.digest)
   }
 
   /** The queued calls with the same key, method and arguments. */
-  repeatsOf(job: Job): readonly Job[] {
-    return this.#twinsOf(job).filter(({ isQueued }) => isQueued)
+  repeatsOf(call: PendingCall): readonly PendingCall[] {
+    return this.#twinsOf(call).filter(({ isQueued }) => isQueued)
   }
 
-  /** The job, or else a repeat of it, if a caller still waits for that. */
-  awaited(job: Job): Job | undefined {
-    return [job, ...this.repeatsOf(job)].find(({ frame, replies, awaitedUntil }) => {
+  /** The call, or else a repeat of it, if a caller still waits for that. */
+  awaited(call: PendingCall): PendingCall | undefined {
+    return [call, ...this.repeatsOf(call)].find(({ frame, replies, awaitedUntil }) => {
       if (isFromTaskQueue(frame.id) || replies.size === 0 || this.#services.isGone(frame.id.caller))
         return false
       return this.#clock.now() < awaitedUntil
     })
   }
 
-  /** Dequeues the job's repeats, which share its answer. */
-  takeRepeats(job: Job): readonly Job[] {
-    const repeats = this.repeatsOf(job)
+  /** Dequeues the call's repeats, which share its answer. */
+  takeRepeats(call: PendingCall): readonly PendingCall[] {
+    const repeats = this.repeatsOf(call)
     for (const repeat of repeats) this.dequeue(repeat)
     return repeats
   }
 
-  dequeue(job: Job): void {
-    if (job.isQueued && job.frame.transaction) this.#joining = this.#joining.filter((other) => other !== job)
-    else if (job.isQueued) this.#mailbox.remove(callerOf(job.frame), job)
-    job.isQueued = false
+  dequeue(call: PendingCall): void {
+    if (call.isQueued && call.frame.transaction)
+      this.#joining = this.#joining.filter((other) => other !== call)
+    else if (call.isQueued) this.#mailbox.remove(callerOf(call.frame), call)
+    call.isQueued = false
   }
 
   /** Makes room for a new call, or returns its refusal. */
@@ -395,13 +414,13 @@ export class Jobs {
   }
 
   /** The call whose wait shows how long this one would wait. */
-  #firstBefore(frame: CallFrame): Job | undefined {
+  #firstBefore(frame: CallFrame): PendingCall | undefined {
     const isInCrowd = this.#mailbox.callers >= CROWD && userOf(frame) !== ''
     return this.#mailbox.firstOf(callerOf(frame)) ?? (isInCrowd ? this.first : undefined)
   }
 
   /** A new call without a time-out would wait for computations, so the time that `first` has spent behind them is no overload. */
-  #lateSince(first: Job, { isTimed }: CallFrame): number {
+  #lateSince(first: PendingCall, { isTimed }: CallFrame): number {
     if (isTimed) return first.arrivedAt
     return this.#isHeldByComputation() ? this.#clock.now() : Math.max(first.arrivedAt, this.#computedAt)
   }
@@ -429,25 +448,25 @@ export class Jobs {
     return this.#fullAnswer
   }
 
-  queue(job: Job): void {
-    job.isQueued = true
-    if (job.frame.transaction === undefined) this.#mailbox.push(callerOf(job.frame), job)
+  queue(call: PendingCall): void {
+    call.isQueued = true
+    if (call.frame.transaction === undefined) this.#mailbox.push(callerOf(call.frame), call)
     else
-      this.#joining = [...this.#joining, job].sort((a, b) =>
+      this.#joining = [...this.#joining, call].sort((a, b) =>
         compareAges(a.frame.transaction!, b.frame.transaction!),
       )
-    this.#tellProblem(job)
+    this.#tellProblem(call)
   }
 
-  /** Makes a job without a caller, which has the turn until it is dropped. */
-  hold(frame: CallFrame): Job {
+  /** Makes a call without a caller, which has the turn until it is dropped. */
+  hold(frame: CallFrame): PendingCall {
     this.#turn = this.add({ ...frame, system: true }, () => {})!
     this.#turn.runsSince = this.#turn.arrivedAt
     return this.#turn
   }
 
   /** Takes a call out of the mailbox: by default the one whose turn it is. */
-  next(chosen?: Job): Job | undefined {
+  next(chosen?: PendingCall): PendingCall | undefined {
     if (this.#joining.length > 0 && this.first === this.#joining[0]) chosen ??= this.#joining[0]
     if (chosen !== undefined) this.dequeue(chosen)
     this.#turn = chosen ?? this.#mailbox.shift()
@@ -456,110 +475,112 @@ export class Jobs {
   }
 
   /** Empties the mailbox, in the order of the turns. */
-  takeAll(): readonly Job[] {
+  takeAll(): readonly PendingCall[] {
     const all = [...this.#joining, ...this.#mailbox.takeAll()]
-    this.#joining = NO_JOBS
-    for (const job of all) job.isQueued = false
+    this.#joining = NO_CALLS
+    for (const call of all) call.isQueued = false
     return all
   }
 
   /** Whether a call that has waited for the state may still run. If not, it has been answered. */
-  mayRun(job: Job): boolean {
+  mayRun(call: PendingCall): boolean {
     // The results for ended callers are dropped, so a duplicate could not be detected.
-    if (this.#services.isGone(job.frame.id.caller)) this.answer(job, callerGone(job.frame, 'unknown'))
-    else if (job.deadline <= this.#clock.now()) this.answer(job, TOO_LATE)
-    return this.has(job)
+    if (this.#services.isGone(call.frame.id.caller)) this.answer(call, callerGone(call.frame, 'unknown'))
+    else if (call.deadline <= this.#clock.now()) this.answer(call, TOO_LATE)
+    return this.has(call)
   }
 
   /** Tells queued and future calls why the actor has no object. An empty text clears the problem. */
   report(problem: string): void {
     if (problem === this.#problem) return
     this.#problem = problem
-    for (const job of this.waiting) this.#tellProblem(job)
+    for (const call of this.waiting) this.#tellProblem(call)
   }
 
-  #tellProblem(job: Job): void {
-    if (this.#problem !== '' && job.isQueued && !this.owner.hasObject)
-      tell(job, { kind: 'waiting', why: this.#problem })
+  #tellProblem(call: PendingCall): void {
+    if (this.#problem !== '' && call.isQueued && !this.owner.hasObject)
+      tell(call, { kind: 'waiting', why: this.#problem })
   }
 
   cancel({ id, token }: CancelFrame): void {
-    const job = this.find(id)
+    const call = this.find(id)
     // The earlier attempts of a long call may be those of hosts that were lost, and no time limit ends them.
-    if (job?.checkpoints && [...job.replies.keys()].at(-1) === token) job.replies.clear()
-    else if (job?.replies.delete(token) !== true || job.replies.size > 0) return // [cancel-when-nobody-waits]: another attempt may still wait for it
-    if (job.isQueued && !job.resumedBy) this.drop(job)
-    for (const each of [job, ...this.#twinsOf(job)]) if (!this.#isWanted(each)) each.cancellation.cancel()
+    if (call?.checkpoints && [...call.replies.keys()].at(-1) === token) call.replies.clear()
+    else if (call?.replies.delete(token) !== true || call.replies.size > 0) return // [cancel-when-nobody-waits]: another attempt may still wait for it
+    if (call.isQueued && !call.resumedBy) this.drop(call)
+    for (const each of [call, ...this.#twinsOf(call)]) if (!this.#isWanted(each)) each.cancellation.cancel()
   }
 
   /**
    * A call that has called others has to be finished, and so has one for which a repeat waits [repeats-share-answer],
    * [enqueued-call-finishes]. A call with checkpoints stops at its next one.
    */
-  #isWanted(job: Job): boolean {
+  #isWanted(call: PendingCall): boolean {
     return (
-      job.replies.size > 0 || (job.isEntered === true && !job.checkpoints) || this.repeatsOf(job).length > 0
+      call.replies.size > 0 ||
+      (call.isEntered === true && !call.checkpoints) ||
+      this.repeatsOf(call).length > 0
     )
   }
 
   /** Does nothing if the call has begun, or is not here. */
   refuse(id: CallId, answer: Answer): void {
-    const job = this.find(id)
-    if (job?.isQueued) this.answer(job, this.#truthful(answer))
+    const call = this.find(id)
+    if (call?.isQueued) this.answer(call, this.#truthful(answer))
   }
 
   /**
-   * Settles like the run of the job's method, which is cancelled at its deadline [cancel-when-nobody-waits]. Resolves with
+   * Settles like the run of the call's method, which is cancelled at its deadline [cancel-when-nobody-waits]. Resolves with
    * undefined if it is still running {@link GRACE_MS} after a cancellation. The host measures the time itself, because
    * a caller that has died or is cut off cancels nothing.
    */
-  whileWanted<T>(job: Job, run: Promise<T>): Promise<T | undefined> {
+  whileWanted<T>(call: PendingCall, run: Promise<T>): Promise<T | undefined> {
     const { promise, resolve, reject } = Promise.withResolvers<T | undefined>()
-    const leftMs = (): number => Math.min(Math.max(0, job.deadline - this.#clock.now()), MAX_TIMEOUT_MS)
+    const leftMs = (): number => Math.min(Math.max(0, call.deadline - this.#clock.now()), MAX_TIMEOUT_MS)
     // A lease is renewed long before its end, because nested calls have only the time that is left of it.
     const pauseMs = (): number =>
       Math.max(leftMs() - DEFAULT_TIMEOUT_MS + POLL_MS, Math.min(leftMs(), POLL_MS))
     const look = (): void => {
-      if (outlivesCaller(job, this.#services) && this.#computes(job))
-        job.deadline = Math.max(job.deadline, this.#clock.now() + DEFAULT_TIMEOUT_MS)
-      if (leftMs() > 0) job.timer = this.#clock.setTimer(pauseMs(), look)
-      else job.cancellation.cancel()
+      if (outlivesCaller(call, this.#services) && this.#computes(call))
+        call.deadline = Math.max(call.deadline, this.#clock.now() + DEFAULT_TIMEOUT_MS)
+      if (leftMs() > 0) call.timer = this.#clock.setTimer(pauseMs(), look)
+      else call.cancellation.cancel()
     }
-    job.timer = this.#clock.setTimer(pauseMs(), look)
+    call.timer = this.#clock.setTimer(pauseMs(), look)
     // If each level of nested calls waited for the next frame of its caller, the first lease could end before it is renewed.
-    if (job.waits && !job.alarm) job.waits.onLong = () => this.#computes(job) && tell(job, RUNNING)
-    job.cancellation.listen(() => {
-      if (job.timer === undefined) return
-      job.timer.cancel()
-      job.timer = this.#clock.setTimer(GRACE_MS, () => resolve(undefined))
+    if (call.waits && !call.alarm) call.waits.onLong = () => this.#computes(call) && tell(call, RUNNING)
+    call.cancellation.listen(() => {
+      if (call.timer === undefined) return
+      call.timer.cancel()
+      call.timer = this.#clock.setTimer(GRACE_MS, () => resolve(undefined))
     })
-    run.finally(() => unwatch(job)).then(resolve, reject)
+    run.finally(() => unwatch(call)).then(resolve, reject)
     return promise
   }
 
   /** Does nothing if it was answered before. */
-  answer(job: Job, answer: Answer): void {
-    if (!this.drop(job)) return
-    unwatch(job)
-    job.endPoisonCheck?.()
-    tell(job, answer)
+  answer(call: PendingCall, answer: Answer): void {
+    if (!this.drop(call)) return
+    unwatch(call)
+    call.endPoisonCheck?.()
+    tell(call, answer)
   }
 
   /** Forgets the call without an answer. False if it was not here. */
-  drop(job: Job): boolean {
-    if (!this.has(job)) return false
-    if (this.size === 1) this.#jobs = undefined
-    else this.#jobs!.delete(job.name)
-    this.#services.backlog.remove(job.frame)
-    this.#services.backlog.grow(-job.heldBytes)
-    const { key } = job.frame
+  drop(call: PendingCall): boolean {
+    if (!this.has(call)) return false
+    if (this.size === 1) this.#byName = undefined
+    else this.#byName!.delete(call.name)
+    this.#services.backlog.remove(call.frame)
+    this.#services.backlog.grow(-call.heldBytes)
+    const { key } = call.frame
     if (key !== undefined)
       this.#setWithKey(
         key,
-        this.withKey(key).filter((other) => other !== job),
+        this.withKey(key).filter((other) => other !== call),
       )
-    this.dequeue(job)
-    if (this.#turn === job) this.#turn = undefined
+    this.dequeue(call)
+    if (this.#turn === call) this.#turn = undefined
     this.touch()
     return true
   }
@@ -568,49 +589,49 @@ export class Jobs {
    * Answers all calls: running ones with `begun`, others with `answer`. `isLost`: their thread has died. Queued calls that
    * match `stays` are kept.
    */
-  answerAll(answer: Answer, begun = answer, isLost = false, stays?: (job: Job) => boolean): void {
-    for (const job of this.takeAll()) if (stays?.(job)) this.queue(job)
-    for (const job of this.#calls()) {
-      if (job.isQueued) continue
-      const isRunning = job.runsSince !== undefined && !job.isParked
-      job.endPoisonCheck?.(isRunning && isLost)
-      this.answer(job, isRunning ? begun : answer)
+  answerAll(answer: Answer, begun = answer, isLost = false, stays?: (call: PendingCall) => boolean): void {
+    for (const call of this.takeAll()) if (stays?.(call)) this.queue(call)
+    for (const call of this.#calls()) {
+      if (call.isQueued) continue
+      const isRunning = call.runsSince !== undefined && !call.isParked
+      call.endPoisonCheck?.(isRunning && isLost)
+      this.answer(call, isRunning ? begun : answer)
     }
   }
 
   /** Cancels the running calls, which have to be reads. Their callers retry. */
   interrupt(why: string): void {
-    for (const job of this.running()) {
-      job.runsSince = undefined
-      job.cancellation.cancel()
-      this.answer(job, { kind: 'lost', why })
+    for (const call of this.running()) {
+      call.runsSince = undefined
+      call.cancellation.cancel()
+      this.answer(call, { kind: 'lost', why })
     }
   }
 
-  find(id: CallId): Job | undefined {
-    return this.#jobs?.get(nameOf(id))
+  find(id: CallId): PendingCall | undefined {
+    return this.#byName?.get(nameOf(id))
   }
 
-  has(job: Job): boolean {
-    return this.#jobs?.get(job.name) === job // [dropped-object-is-silent]
+  has(call: PendingCall): boolean {
+    return this.#byName?.get(call.name) === call // [dropped-object-is-silent]
   }
 
   /** Finds what a call waits for. Undefined if it is not here, or has returned. */
   holder(id: CallId): Holder | undefined {
-    const job = this.find(id)
-    const attempt = job?.frame.transaction
+    const call = this.find(id)
+    const attempt = call?.frame.transaction
     const isTransaction = attempt !== undefined && !attempt.holdsNothing
-    if (job?.isQueued)
+    if (call?.isQueued)
       return { waits: this.turn?.waits ?? this.hook, isQueued: true, isStart: !this.turn, isTransaction }
-    const waits = job?.runsSince === undefined && !job?.isRetrying ? undefined : job.waits
+    const waits = call?.runsSince === undefined && !call?.isRetrying ? undefined : call.waits
     return waits && { waits, isQueued: false, isStart: false, isTransaction }
   }
 
-  #calls(): readonly Job[] {
-    return [...(this.#jobs?.values() ?? [])]
+  #calls(): readonly PendingCall[] {
+    return [...(this.#byName?.values() ?? [])]
   }
 
-  running(): readonly Job[] {
+  running(): readonly PendingCall[] {
     return this.#calls().filter(({ runsSince }) => runsSince !== undefined)
   }
 
@@ -619,27 +640,28 @@ export class Jobs {
     const calls = this.#calls()
     if (calls.length === 0) return undefined
     const now = this.#clock.now()
-    const running = this.running().map((job): Running => {
-      const { frame, runsSince = now, waits, lock } = job
+    const running = this.running().map((call): Running => {
+      const { frame, runsSince = now, waits, lock } = call
       if (lock) return { method: frame.method, forMs: now - runsSince, lock }
       const awaits = waits?.calls?.[0]?.actor
       return {
         method: frame.method,
         forMs: now - runsSince,
         ...(awaits && { awaits }),
-        ...this.#progressOf(job, now),
+        ...this.#progressOf(call, now),
       }
     })
-    const hasReturned = ({ runsSince, waits }: Job): boolean => runsSince === undefined && waits !== undefined
+    const hasReturned = ({ runsSince, waits }: PendingCall): boolean =>
+      runsSince === undefined && waits !== undefined
     const { waiting: saving, waitingMs: savingMs } = waitingOf(calls.filter(hasReturned), now)
     const activity = { ...waitingOf(this.waiting, now), saving, savingMs, running }
     return this.owner.hasObject ? activity : { ...activity, isStarting: true }
   }
 
-  #progressOf(job: Job, now: number): Pick<Running, 'isComputing' | 'checkpoints'> {
-    const { checkpoints: count, checkpointedAt = now } = job
+  #progressOf(call: PendingCall, now: number): Pick<Running, 'isComputing' | 'checkpoints'> {
+    const { checkpoints: count, checkpointedAt = now } = call
     // A method in a thread may also hang in an await.
-    const isComputing = isComputation({ ...job, isInThread: this.owner.isComputing === true }, now)
+    const isComputing = isComputation({ ...call, isInThread: this.owner.isComputing === true }, now)
     return {
       ...(isComputing && { isComputing }),
       ...(count !== undefined && { checkpoints: { count, agoMs: now - checkpointedAt } }),
@@ -650,13 +672,13 @@ export class Jobs {
   runs(): readonly RunDetails[] {
     const now = this.#clock.now()
     return this.running()
-      .map((job): RunDetails => {
-        const { frame, runsSince = now, waits, lock } = job
+      .map((call): RunDetails => {
+        const { frame, runsSince = now, waits, lock } = call
         const { method, chain, id } = frame
         const caller = actorOfCaller(id.caller)?.actor ?? peerOfBoot(id.caller as BootId)
         const run = { method, forMs: now - runsSince, by: chain.at(-1) ?? caller }
         if (lock === undefined)
-          return { ...run, waitsFor: waits?.actors ?? [], ...this.#progressOf(job, now) }
+          return { ...run, waitsFor: waits?.actors ?? [], ...this.#progressOf(call, now) }
         return { ...run, by: lock.root ? run.by : caller, waitsFor: lock.primary ? [lock.primary] : [], lock }
       })
       .sort((a, b) => b.forMs - a.forMs)
