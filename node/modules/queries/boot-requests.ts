@@ -1,4 +1,4 @@
-// Requests to a certain boot. They fail as soon as it is over or its link is lost, so that a long poll or a query goes on
+// Requests to a certain boot. They fail as soon as that boot is over or its link is lost, so that a long poll or a query goes on
 // right after a failover, and not after its time-out.
 
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
@@ -7,7 +7,7 @@ import type { MeshHandle, RequestType, Way } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Signal } from '../../ports/timing.ts'
 
-/** Forwarded frames get lost without notice, so older requests are made again. */
+/** Frames that another peer forwards can get lost without notice. So older requests fail, and their callers repeat them. */
 const FORWARDED_MS = 3000
 
 interface Open {

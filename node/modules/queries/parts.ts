@@ -24,7 +24,7 @@ export interface QueryParts extends PeerParts, Pick<CallServices, 'closed' | 'ch
   readonly stateInput: (actor: ActorKey, info: TypeInfo | undefined) => Source
   readonly requests: BootRequests
   readonly readers: Readers
-  /** A single peer answers many reads from memory. A loop of them would never let the event loop come round. */
+  /** A single peer answers many reads from memory. Without turns, a loop of such reads would starve the event loop. */
   readonly turns: ActorTurns
   readonly elsewhere: Elsewhere
   /** The actors of the type with the lowest names. */
@@ -39,20 +39,20 @@ export const ANSWER_MS = 3000
 export const STALE_MS = 2000
 /** Enough to build an index of some thousand actors, so a small app never sees that it is not ready. */
 export const BUILDING_MS = 5000
-/** For one replica: to catch up, and to count a million rows. */
+/** The time-out for one replica: enough to catch up, and to count a million rows. */
 export const QUERY_MS = 10_000
 
 /** Counts the watches and feeds of a peer that may lack a change, such as during a pause. A test mesh waits for them. */
 export class Readers {
   behind = 0
 
-  /** A reader counts during this work… */
+  /** Counts a reader as behind while `work` runs. */
   reading<Result>(work: Promise<Result>): Promise<Result> {
     this.behind++
     return work.finally(() => this.behind--)
   }
 
-  /** …except for this part of it, in which it waits for a change. */
+  /** Within `reading`: does not count the reader while `work` waits for a change. */
   waiting<Result>(work: Promise<Result>): Promise<Result> {
     this.behind--
     return work.finally(() => this.behind++)

@@ -1,7 +1,6 @@
 // Indexes, change feeds and migrations on one peer (ADRs 0061 and 0070).
 
-import type { SortedTable } from '../../../checkpoint/store/sorted-table.ts'
-import { MemoryTable } from '../../../checkpoint/store/sorted-table.ts'
+import { MemoryTable, type SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
@@ -29,8 +28,7 @@ import { FeedService } from './feed/feed-service.ts'
 import { JournalTails } from './feed/journal-tails.ts'
 import { Migrator } from './migration/migrator.ts'
 import { Trials } from './migration/trials.ts'
-import type { QueryParts } from './parts.ts'
-import { Readers } from './parts.ts'
+import { type QueryParts, Readers } from './parts.ts'
 import type { Selection } from './query-requests.ts'
 import { IndexClient } from './reads/index-client.ts'
 import { type InvokeIndex, makeIndexRef, queriedIndex, queriedType } from './reads/index-ref.ts'
@@ -44,10 +42,10 @@ import { forOlderReader, indexesOf } from './rows/indexes.ts'
 import { indexGuard } from './unique/index-guard.ts'
 import { UniqueValues } from './unique/unique-values.ts'
 
-/** Enough for some thousand states. */
+/** How long a planned stop waits for a migration, and then for the indexes. Enough for some thousand states. */
 const FINISH_MS = 1500
 
-/** An older reader gets what an older peer would. */
+/** Adapts the class to a reader with an older `version`, which gets what an older peer would. Throws for a newer one. */
 function inVersion<Named extends Pick<Followed, 'info'>>(named: Named, version: number | undefined): Named {
   const { info } = named
   if (info === undefined || version === undefined || version === info.version) return named
@@ -184,7 +182,7 @@ export class Queries implements Module {
     return { ...queriedType(this.#parts.types, given), isUntyped: typeof given === 'string' }
   }
 
-  /** For a declared consumer. */
+  /** The reader of a declared consumer, which continues from the cursor `after`. */
   reader(info: TypeInfo, after: string | undefined): ChangeReader {
     const start = after === undefined ? undefined : cursorOf(after)
     return readerOf(this.#parts, { type: info.name, info, isUntyped: false }, start)
@@ -201,8 +199,8 @@ export class Queries implements Module {
   }
 
   /**
-   * Before a planned stop. The next release may be unable to make the rows of a state. And on the only host, it may raise a
-   * version before the last one has given its fields to all states.
+   * Lets the only host finish its migrations and index rows before a planned stop. The next release may be unable to make the
+   * rows of an old state, or may raise the version before this release has given its fields to all states.
    */
   async beforeHandOver(): Promise<void> {
     const { mesh, clock, closed } = this.#parts

@@ -23,19 +23,19 @@ import { requestType } from '../../driver/mesh-handle.ts'
 import { log, name, singleActor } from '../../driver/registry-shapes.ts'
 import { type Attempt, attempt } from '../../kernel/messages/transaction-frames.ts'
 
-/** A writer holds a {@link TAIL} with `after` for at most this long. So a reader soon notices that it is cut off. */
+/** A writer holds a {@link TAIL} with `after` for at most this long, so that a reader soon notices a lost connection. */
 export const TAIL_WAIT_MS = 3000
-/** A replica holds a {@link QUERY} with `watch` for at most this long. So it forgets watches that have ended. */
+/** A replica holds a {@link QUERY} with `watch` for at most this long, so that it forgets watches that have ended. */
 export const WATCH_WAIT_MS = 30_000
 /** Names in one {@link STATES}. Making their rows takes a few milliseconds. */
 export const NAMES_PER_BATCH = 128
 export const MOST_ROWS = 1000
-/** Of one query. Each costs a read of the table. */
+/** The most prefixes of one query. Each costs a read of the table. */
 export const MOST_PREFIXES = 1000
 
 const place = tuple<Place>(count, count)
 
-/** What the header of a block says about a record. `entry` is its number there. */
+/** What the header of a block says about one record. `entry` is the record's index in that header. */
 export type Mention = readonly [
   actor: ActorKey,
   epoch: number,
@@ -56,9 +56,9 @@ export interface ScanRequest {
 }
 
 export interface Scanned {
-  /** The blocks up to this one were read: at least one. */
+  /** The blocks before this one were read. It is above the request's `from`. */
   readonly to: number
-  /** The last record of each name in them, in their order. */
+  /** The last record of each actor in those blocks, in the journal's order. */
   readonly mentions: readonly Mention[]
 }
 
@@ -69,7 +69,7 @@ export const SCAN = requestType(
   object<Scanned>({ to: count, mentions }),
 )
 
-/** All of the journals that were opened before `next`. Of those in `partial`, only what lies before that offset. */
+/** A position in all journals: it includes those with an ordinal below `next`, but those in `partial` only up to an offset. */
 export type Cut = readonly [next: number, partial: readonly (readonly [ordinal: number, offset: number])[]]
 export const cut = tuple<Cut>(count, list(place))
 
@@ -107,7 +107,7 @@ const wanted = variants<Wanted, 'kind'>('kind', {
 export interface StatesRequest {
   /** With the epochs of their shards. */
   readonly actors: readonly (readonly [actor: ActorKey, epoch: number])[]
-  /** Leaves out the names whose newest record is in `cut`, but in another journal or from the block `at` on. */
+  /** Leaves out the actors whose newest record the pass meets anyway: in `cut`, but in another journal or from `at` on. */
   readonly unless?: { readonly cut: Cut; readonly at: Place } | undefined
   readonly want: Wanted
   readonly isBackground: boolean
@@ -115,7 +115,7 @@ export interface StatesRequest {
 
 const actors: Reader<StatesRequest['actors']> = list(tuple(singleActor, count), NAMES_PER_BATCH)
 
-/** To the owner of the names. The answer has the first few, at least one. */
+/** To the owner of the actors. The answer has the states of the first few, and none if the reader's link is busy. */
 export const STATES = requestType(
   'states',
   object<StatesRequest>({
@@ -139,13 +139,13 @@ export interface TailRequest {
 }
 
 export interface Tail {
-  /** The acknowledged blocks. */
+  /** The number of acknowledged blocks. */
   readonly length: number
-  /** Those from this one on have no record of the type. */
+  /** No block from this one on has a record of the type. */
   readonly ofType: number
   /** For `changes`, if the writer has them in memory: what a {@link SCAN} would give. */
   readonly mentions?: readonly Mention[] | undefined
-  /** With those: the first few actors that have changed, and the answer to a {@link STATES} for them. */
+  /** With `mentions`: the first few actors that have changed, and the answer to a {@link STATES} for them. */
   readonly states?: readonly [actors: StatesRequest['actors'], answer: Uint8Array] | undefined
 }
 
@@ -170,7 +170,7 @@ export const TAIL = requestType(
 /** To an owner of the type's shards: a digest of the fields of its class. */
 export const SHAPE = requestType('shape', object<{ readonly type: string }>({ type: name }), name)
 
-/** Where a row sorts among those of several prefixes: by what follows its prefix, and then by that. */
+/** Where a row sorts among the rows of several prefixes: first by the `rest` after its prefix, and then by the prefix. */
 export type Position = readonly [rest: string, prefix: string]
 
 /**
@@ -183,17 +183,17 @@ export type Position = readonly [rest: string, prefix: string]
  */
 export interface Selection {
   readonly kind: 'page' | 'count' | 'counts' | 'groups'
-  /** Each row of a page gets its actor's state. That is the asker's work, so no replica looks at it. */
+  /** Each row of a page gets its actor's state. The asking peer reads those states, so a replica ignores this field. */
   readonly states?: boolean | undefined
   /** All have the same number of parts. Only those of `counts` may repeat. Without any, nothing is selected. */
   readonly prefixes: readonly string[]
   /** The bounds of what follows a prefix: `from` ≤ rest < `to`. */
   readonly from: string
   readonly to: string
-  /** Only for bounds with several parts: of the rows in between, those count whose parts after the prefix have these types. */
+  /** Set for bounds with several parts: a row is selected only if the parts after its prefix have these types. */
   readonly types?: readonly string[] | undefined
   readonly reverse: boolean
-  /** For a page that follows another one: where that has ended, and the names of the order in which it was read. */
+  /** For a following page: the position at which the page before has ended, and that page's `QueryAnswer.orders`. */
   readonly after?: Position | undefined
   readonly orders?: readonly number[] | undefined
   /** The most rows or groups. 0 for the other kinds. */
@@ -207,16 +207,16 @@ export type OwnRows = readonly [name: string, entries: Uint8Array]
 export interface OfTransaction {
   /** All rows have to be from this definition. Default: the replica's. */
   readonly definition?: string | undefined
-  /** These count in place of the stored rows of their actors. */
+  /** These entries count in place of the stored rows of their actors. */
   readonly own: readonly OwnRows[]
 }
 
 export interface QueryRequest {
   readonly type: string
   readonly index: string
-  /** Names of actors whose last rows are wanted, because none can be made any more. */
+  /** Asks for the last entries of these actors, because the asking replica cannot make any for them. */
   readonly kept?: readonly string[] | undefined
-  /** Without it, and without names, only the status is wanted. */
+  /** Without `selection` and `kept`, only the index's status is wanted. */
   readonly selection?: Selection | undefined
   readonly transaction?: OfTransaction | undefined
   /** The answer waits until its result has another digest than `seen`, or the same watch asks again. */
@@ -225,20 +225,20 @@ export interface QueryRequest {
   readonly cut?: number | undefined
 }
 
-/** The two lowest names for each sortable key that has any. One of them may be the asker's. */
+/** For each sortable key, the two lowest names of the actors that have it. Two, because one may be the asker's own. */
 export type NamesByKey = readonly (readonly [key: string, names: readonly string[]])[]
 
 /** The encoded entries of an actor, with the definition of the index that has made them. */
 export type KeptRows = readonly [definition: string, entries: Uint8Array]
 
 export interface QueryAnswer extends IndexStatus {
-  /** For `kept`: the rows of each, or null. It ends early if they are large. */
+  /** For `kept`: the entries of each actor, or null. The list ends early if they are large. */
   readonly kept?: readonly (KeptRows | null)[]
-  /** With a page: the names of its order, for its cursor. */
+  /** With a page: the IDs of the replica's order of rows (`StoredIndex.orders`), which go into the page's cursor. */
   readonly orders?: readonly number[]
   /** With a page that has not reached the end of its selection: the position of the first row after it. */
   readonly following?: Position | undefined
-  /** This replica may have other keys than that of the page before had. */
+  /** The page cannot be continued here, because a release may have changed the keys since the page before. */
   readonly isReordered?: boolean
   /** The result is left out, because the watch has it already. */
   readonly isSeen?: boolean
@@ -246,7 +246,7 @@ export interface QueryAnswer extends IndexStatus {
   readonly result?: Uint8Array
   /** Tells which transactions the result has (watches/recent-commits.ts). Missing if that is not known. */
   readonly committed?: number | undefined
-  /** About how long the replica has worked for it. */
+  /** About how long the replica has worked for this answer. */
   readonly costMs?: number
 }
 
@@ -281,9 +281,9 @@ export interface ReadRange {
 const indexVersion = { index: name, definition: optional(name) }
 const readRange = object<ReadRange>({ ...indexVersion, selection })
 
-// A transaction carries the following as bytes (kernel/transaction/ranges.ts).
+// The kernel knows no indexes, so a transaction carries the following types as bytes (kernel/transaction/ranges.ts).
 
-/** The `table` for which a transaction wants the rows of the actors that it has changed. */
+/** The index in which a transaction wants the rows of the actors that it has changed. The kernel calls it `table`. */
 export const indexOfRange = object<Omit<ReadRange, 'selection'>>(indexVersion)
 
 /** Where the logs of a type's hosts stood before a read (range-reads.ts). */
@@ -387,15 +387,15 @@ const ballot = object<Ballot>({ n: count, boot: text<BootId>() })
 
 export interface ClaimRequest {
   readonly type: string
-  /** A unique one. */
+  /** The name of a unique index. */
   readonly index: string
-  /** That of the actor. */
+  /** The name of the claiming actor. */
   readonly name: string
-  /** The index cannot read its present state. */
+  /** The index function fails for the actor's present state, so the change is a repair. */
   readonly isRepair: boolean
   /** Sortable keys, for which the asker has noted its intent. */
   readonly keys: readonly string[]
-  /** The definition that has made them. */
+  /** The definition of the index that has made `keys`. */
   readonly definition: string
   /** The highest ballot that the asker has promised for this index. */
   readonly promised?: Ballot | undefined
@@ -408,7 +408,7 @@ export interface Ruling {
   readonly why: string
   /** The actors that have the keys. */
   readonly holders: NamesByKey
-  /** Those that are about to take them. */
+  /** The actors that are about to take the keys. */
   readonly rivals: NamesByKey
 }
 
@@ -440,7 +440,7 @@ export interface Intents {
   readonly intents: NamesByKey
 }
 
-/** From that replica to the owners of the type's shards: which keys their actors are about to take. */
+/** From the arbiter to the owners of the type's shards: which keys their actors are about to take. */
 export const INTENTS = requestType(
   'intents',
   object<IntentsRequest>({ boot: text<BootId>(), type: name, index: name, ballot }),

@@ -7,8 +7,8 @@
 //     close, with that stamp ───▶ moves its clock there, and answers when its decisions so far are durable
 //
 // - [cut-follows-answers] A cut is above the clocks of all hosts, so it has every transaction that was answered before it.
-// - [cut-is-final] All hosts know a cut before an input is read at it. So each transaction of the cut has locked all its
-//   actors by then, and a read waits for it. If only the hosts of the inputs knew, a successor with a slow clock could add another.
+// - [cut-is-final] All hosts know a cut before an input is read at it. So each transaction in the cut has locked all its actors
+//   by then, and a read waits for it. If only the inputs' hosts knew, a successor with a slow clock could commit below the cut.
 
 import { anything, count, object, optional, text } from '../../../checkpoint/shapes.ts'
 import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
@@ -16,7 +16,7 @@ import { type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { sleep } from '../../ports/timing.ts'
 
-/** A host answers from memory, or after one write. One that takes longer is about to be recovered. */
+/** A host answers from memory, or after one write. A host that takes longer is about to be recovered. */
 export const CUT_ANSWER_MS = 1500
 
 export interface CutRequest {
@@ -27,7 +27,7 @@ export interface CutRequest {
 
 export const CUT = requestType('cut', object<CutRequest>({ id: text(), stamp: optional(count) }), anything)
 
-/** Returns a function that resolves with a new cut, and rejects if a host does not answer. Calls at the same time share one. */
+/** Returns a function that resolves with a new cut, and rejects if a host does not answer. Concurrent calls share one cut. */
 export function cutsOf(mesh: MeshHandle, clock: Clock): () => Promise<number> {
   let taken = 0
   const cuts = new SharedRun(async () => {

@@ -2,7 +2,7 @@
 
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { growthOf } from '../../../checkpoint/records/growth.ts'
-import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
+import { VALUE } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import { difference, encodePatch } from '../../kernel/draft/diff.ts'
@@ -15,56 +15,52 @@ import type { AsOfCut } from './recent-commits.ts'
 import { digestOfValue, withPatch } from './values.ts'
 import type { InputValue, Query } from './watch-frames.ts'
 
-/** One result, as watchers have it. */
+/** One version of a watched method's value, which all its watchers share. */
 export class Edition {
-  /** Undefined if only its digest is known. */
-  #content: { readonly value: unknown } | undefined
+  /** Undefined if only the value's digest is known. */
+  content: { readonly value: unknown } | undefined
   #digest: string | undefined
-  /** The patches from earlier editions, while a watcher has one of these. Undefined: they are equal. */
+  /** Cached patches from the earlier editions that watchers still have. An undefined patch means that the values are equal. */
   readonly #patches = new WeakMap<Edition, Uint8Array | undefined>()
 
   constructor(known: { readonly value: unknown } | string) {
     if (typeof known === 'string') this.#digest = known
-    else this.#content = known
-  }
-
-  get content(): { readonly value: unknown } | undefined {
-    return this.#content
+    else this.content = known
   }
 
   get digest(): string {
-    this.#digest ??= digestOfValue(this.#content!.value)
+    this.#digest ??= digestOfValue(this.content!.value)
     return this.#digest
   }
 
   /** Frees the memory of the value. */
   forget(): void {
     this.#digest = this.digest
-    this.#content = undefined
+    this.content = undefined
   }
 
   followedBy(patch: Uint8Array, makeRef: MakeRef): Edition {
-    const next = new Edition({ value: withPatch(this.#content!.value, patch, makeRef) })
+    const next = new Edition({ value: withPatch(this.content!.value, patch, makeRef) })
     next.#patches.set(this, patch)
     return next
   }
 
-  /** For a watcher that has `base`: one patch, however much it has missed. Undefined if it needs none. */
+  /** One patch from `base` to this edition, however many lie between. Undefined if equal; 'forgotten' if the value was freed. */
   patchFrom(base: Edition | undefined): Uint8Array | undefined | 'forgotten' {
     if (base === this) return undefined
-    if (base?.content === undefined || this.#content === undefined) {
+    if (base?.content === undefined || this.content === undefined) {
       if (base?.digest !== undefined && base.digest === this.digest) return undefined
-      return this.#content === undefined ? 'forgotten' : encode([VALUE, this.#content.value])
+      return this.content === undefined ? 'forgotten' : encode([VALUE, this.content.value])
     }
     if (!this.#patches.has(base)) {
-      const patch = difference(base.content.value, this.#content.value)
+      const patch = difference(base.content.value, this.content.value)
       this.#patches.set(base, patch && encode(patch))
     }
     return this.#patches.get(base)
   }
 }
 
-/** What a run of the method has given, and the record of the state on which it ran. */
+/** The value or error of one run of the method, with the sequence number of the record on whose state it ran. */
 export type Result = { readonly record: number } & (
   | { readonly edition: Edition }
   | { readonly error: ErrorFrame }
@@ -81,7 +77,7 @@ export class Feed implements Query {
   readonly depth: number | undefined
   readonly cut: number | undefined
   readonly #limits: FeedLimits
-  /** The actor does not exist. */
+  /** The actor does not exist, so a stand-in runs the method. */
   readonly #isAbsent: boolean
   /** The method may have crashed a host or a thread, so its next run gets a poison check (poison-checks.ts). */
   isSuspect = false
@@ -91,21 +87,21 @@ export class Feed implements Query {
   ranMs = 0
   /** About the encoded size of the newest value. */
   bytes = 0
-  /** The same when it was last known exactly. */
+  /** The value of `bytes` when it was last measured instead of estimated. */
   #measured = 0
   readonly #resized: (feed: Feed) => void
   /** The newest result, which may not be durable yet. */
   newest: Result | undefined
-  /** The newest durable one. */
+  /** The newest durable result, which watchers may get. */
   shown: Result | undefined
-  /** Tells which transactions the actor had in the newest run, and which the shown result has (recent-commits.ts). */
+  /** The actor's number `committed` (recent-commits.ts) for the `newest` and for the `shown` result. */
   readonly committed = { newest: 0, shown: 0 }
   /**
-   * The newest value as the method returned it. It has parts of the held state, and so has the next one: whatever has not
-   * changed is the very same object, and is not compared.
+   * The newest value as the method returned it, with the copy of the state into which it points. Whatever has not changed is the
+   * very same object in the next value, so comparing the two is cheap.
    */
   #returned: { readonly value: unknown; readonly copy: StateCopy; readonly record: number } | undefined
-  /** What the last run has read, if that is known. */
+  /** The read set of the last run. Undefined if it is unknown: then every change runs the method again. */
   #reads: Place | undefined
 
   constructor(
@@ -123,12 +119,12 @@ export class Feed implements Query {
     this.#limits = limits
   }
 
-  /** An error is its last result. */
+  /** Whether the newest result is an error, after which the method does not run again. */
   get hasFailed(): boolean {
     return this.newest !== undefined && 'error' in this.newest
   }
 
-  /** The record of the state that it holds. */
+  /** The record whose state `#returned` keeps in memory. */
   get heldRecord(): number | undefined {
     return this.#returned?.record
   }
@@ -137,7 +133,7 @@ export class Feed implements Query {
     return this.#reads === undefined || overlap(this.#reads, changed)
   }
 
-  /** Takes the result of a run on `copy`, before that can change. Throws UnserialisableValue or TooLargeError. */
+  /** Stores the result of a run on `copy`. Call it before `copy` can change. Throws UnserialisableValue or TooLargeError. */
   take(done: Done, record: number, copy: StateCopy, { committed, image }: AsOfCut): void {
     const isAbsent = image ? image.absence !== undefined : this.#isAbsent
     const isEncoded = done.result.length > 0
@@ -152,7 +148,7 @@ export class Feed implements Query {
     this.#resized(this)
   }
 
-  /** The method has thrown. For the input of a live query, that is a value [input-outlasts-errors]. */
+  /** The method has thrown. If a live query reads this feed, the error is a value, which it may catch [input-outlasts-errors]. */
   threw(error: ErrorFrame, record: number, committed: number): void {
     this.committed.newest = committed
     if (!this.depth) return this.fail(error, record)
@@ -163,7 +159,7 @@ export class Feed implements Query {
     this.#resized(this)
   }
 
-  /** Ends its watches. */
+  /** Makes `error` the last result, which ends all watches of this feed. */
   fail(error: ErrorFrame, record: number): void {
     this.letGo()
     this.#reads = undefined
@@ -176,7 +172,7 @@ export class Feed implements Query {
     this.#returned = undefined
   }
 
-  /** Lets go of the value, too. */
+  /** Lets go of the actor's state and of the value, whose digest stays. */
   forget(): void {
     this.letGo()
     this.#reads = undefined
@@ -199,9 +195,9 @@ export class Feed implements Query {
     const before = (this.#returned ?? last.content).value
     const patch = difference(before, value)
     if (patch === undefined) return last
-    const next = last.followedBy(this.#encoded(before, patch), makeRef)
+    const next = last.followedBy(this.#within(encodePatch(before, patch, 'result')), makeRef)
     this.bytes += growthOf(before, patch)
-    // The errors of these estimates would add up.
+    // Measure again after a large change, because the errors of `growthOf` add up.
     if (Math.abs(this.bytes - this.#measured) > this.#measured / 2) this.#measure(encode(next.content!.value))
     return next
   }
@@ -209,10 +205,6 @@ export class Feed implements Query {
   #measure(value: Uint8Array): Uint8Array {
     this.bytes = this.#measured = value.length
     return value
-  }
-
-  #encoded(before: unknown, patch: Patch): Uint8Array {
-    return this.#within(encodePatch(before, patch, 'result'))
   }
 
   #within(bytes: Uint8Array): Uint8Array {

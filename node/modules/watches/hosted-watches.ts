@@ -13,8 +13,8 @@ import { Debounce } from '../../ports/timing.ts'
 import { cutsOf } from './cuts.ts'
 import type { LiveQueryParts } from './live-query.ts'
 import { NOBODY } from './presence.ts'
+import { SharedStopwatch } from './reading.ts'
 import { RecentCommits } from './recent-commits.ts'
-import { SharedStopwatch } from './stopwatch.ts'
 import { type GotFrame, isPresence, type ToHost, type ToWatcher, type WatchFrame } from './watch-frames.ts'
 import { WatchMemory } from './watch-memory.ts'
 import { admit, Watchable, type WatchableParts } from './watchable.ts'
@@ -22,16 +22,16 @@ import { type Stream, WatchedActor } from './watched-actor.ts'
 
 /** The heartbeat interval. All watches share one quorum confirmation. A watcher stays `live` if it misses one beat. */
 const BEAT_MS = 2000
-/** A watcher answers each beat. Beats are counted, not seconds, because a pause of this process is not its silence. */
+/** A stream ends after so many unanswered beats. Beats are counted, not seconds, so a pause of this process ends none. */
 const SILENT_BEATS = 8
-/** A larger update is not resent while its link has a queue, because it may still be in there. */
+/** A larger update is not resent while the watcher's link has a queue, because the first copy may still be waiting there. */
 const LARGE_BYTES = 64 * 1024
 
 /** The way back to a watching peer. */
 export interface Back {
   readonly watcher: BootId
   readonly send: (frame: ToWatcher) => void
-  /** Bytes that wait for its link. */
+  /** The bytes that wait to be sent to that peer. */
   readonly queued: () => number
 }
 
@@ -41,9 +41,9 @@ export class HostedWatches implements HostModule {
   readonly #queryParts: LiveQueryParts
   readonly #actors = new Map<ActorKey, WatchedActor>()
   readonly #streams = new Map<string, Stream>()
-  /** Streams whose watcher was in the registry, which can forget a boot before `shardsChanged` has seen it dead. */
-  readonly #known = new WeakSet<Stream>()
-  /** By token: the newest frames of the streams whose actors are being looked for. */
+  /** Streams whose watcher has been in the registry. If the registry lacks such a boot later, it is dead, and not just new. */
+  readonly #registered = new WeakSet<Stream>()
+  /** By token: the newest `watch` frame of each stream for which `admit` is still running. */
   readonly #waiting = new Map<string, WatchFrame>()
   readonly #beats: Debounce
   readonly #memory: WatchMemory
@@ -90,7 +90,7 @@ export class HostedWatches implements HostModule {
     const stream = this.#streams.get(frame.token)
     this.#waiting.delete(frame.token)
     if (frame.kind === 'unwatch') return stream?.actor.remove(stream)
-    if (stream !== undefined) return this.#heard(stream, frame, back)
+    if (stream !== undefined) return this.#acknowledged(stream, frame, back)
     if (frame.kind === 'watch') return void this.#begin(frame, back)
     back.send({ kind: 'over', token: frame.token, why: 'its host has forgotten this watch' })
   }
@@ -99,13 +99,13 @@ export class HostedWatches implements HostModule {
   shardsChanged(): void {
     for (const stream of [...this.#streams.values()]) {
       const status = this.#statusOf(stream.watcher)
-      if (status === 'live') this.#known.add(stream)
-      else if (status !== undefined || this.#known.has(stream)) stream.actor.remove(stream)
+      if (status === 'live') this.#registered.add(stream)
+      else if (status !== undefined || this.#registered.has(stream)) stream.actor.remove(stream)
     }
     for (const actor of [...this.#actors.values()]) actor.check()
   }
 
-  /** The streams end when the kernel tells their actors of the boot's end. */
+  /** Ends no streams: each `WatchedActor` does that when the kernel tells it that the boot is over. */
   stop(): void {
     this.commits.stop()
   }
@@ -133,12 +133,12 @@ export class HostedWatches implements HostModule {
       this.#actors.set(entry.key, actor)
       this.#parts.observers.add(entry.key, actor)
       this.#streams.set(token, stream)
-      if (this.#statusOf(watcher) !== undefined) this.#known.add(stream)
+      if (this.#statusOf(watcher) !== undefined) this.#registered.add(stream)
       this.#beats.ask()
       actor.ask(stream, frame)
     } catch (error) {
       this.#waiting.delete(token)
-      // A transaction may have stopped the actor.
+      // Send `committed` even with an error: a transaction may have stopped the actor, and a live query has to know.
       const { committed } = this.commits.asOf(frame.actor, undefined)
       send({ kind: 'over', token, why: '', error: toFrame(error), ...(frame.depth && { committed }) })
     }
@@ -159,16 +159,16 @@ export class HostedWatches implements HostModule {
     })
   }
 
-  #heard(stream: Stream, frame: WatchFrame | GotFrame, { send, queued }: Back): void {
+  #acknowledged(stream: Stream, frame: WatchFrame | GotFrame, { send, queued }: Back): void {
     const got = frame.kind === 'got' ? frame.n : 0
-    const { actor, underWay } = stream
-    if (got === stream.sent) stream.underWay = undefined
-    else if (got !== underWay?.after) {
+    const { actor, inFlight } = stream
+    if (got === stream.sent) stream.inFlight = undefined
+    else if (got !== inFlight?.after) {
       // A stale acknowledgement. If it is repeated, the watcher follows an earlier stream with this token, so end this one.
       if (frame.again !== true || got === 0) return
       actor.remove(stream)
       return send({ kind: 'over', token: stream.token, why: 'its host has forgotten this watch' })
-    } else if (frame.again && ((underWay.patch?.length ?? 0) < LARGE_BYTES || queued() === 0)) send(underWay)
+    } else if (frame.again && ((inFlight.patch?.length ?? 0) < LARGE_BYTES || queued() === 0)) send(inFlight)
     stream.silentBeats = 0
     actor.ask(stream, frame)
     actor.tell(stream)

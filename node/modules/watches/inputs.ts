@@ -1,9 +1,9 @@
 // The inputs of the live queries on this peer (live-query.ts). An input is one call, query or read of a state, which a
 // watch keeps fresh. All queries with an equal read share it, so an author has one stream, however many lists show her.
 //
-// - [input-outlasts-errors] An error is an outcome like a value, because the query may catch it. The host sends the errors
-//   of a method, and the absence of an actor, as values. If a watch ends all the same, the input begins another: at once
-//   if it had a value, as at a deletion, and otherwise after a pause, or when somebody needs a fresh outcome.
+// - [input-outlasts-errors] An error is an outcome like a value, because the query may catch it. The host sends a method's errors
+//   and an actor's absence as values. If the watch ends all the same, the input begins another: at once if the watch had a value,
+//   as at a deletion, and otherwise after a pause, or when somebody needs a fresh outcome.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { ActorDiedError, NotFoundError } from '../../api/errors.ts'
@@ -16,7 +16,7 @@ import type { FollowedInput, Relay } from './reader.ts'
 import { type Commits, LIVE_MS } from './subscription.ts'
 import { type InputValue, keyOfQuery, type Query } from './watch-frames.ts'
 
-/** As often as a beat, so an input that is refused costs no more frames than one that is watched. */
+/** The pause before a refused watch is tried again. As long as a beat, so a refused input costs no more than a live one. */
 const AGAIN_MS = 2000
 /**
  * What an input costs the mesh beside its method: to begin its watch, to ask for a fresh outcome, and for each heartbeat. With
@@ -24,7 +24,7 @@ const AGAIN_MS = 2000
  */
 export const INPUT_COST_MS = { begin: 0.25, ask: 0.05, beat: 0.02 } as const
 
-/** What the watch of an input weighs, as if it were a part of its encoded outcome. */
+/** The memory of an input's watch, which counts in addition to the encoded outcome. */
 const WATCH_BYTES = 2048
 
 type Listener = (state: WatchState<unknown>) => void
@@ -36,7 +36,7 @@ export interface Source extends Pick<Query, 'cut'> {
   /** The same for equal reads. */
   readonly key: string
   readonly title: string
-  /** The same read at that cut. Its input has only one outcome. */
+  /** The same read as of `cut`. Such an input has one outcome, which never changes. */
   readonly at: (cut: number) => Source
   readonly follow: (listener: Listener, relay: Relay) => FollowedInput
   readonly valueOf: (watched: unknown) => InputValue
@@ -44,16 +44,16 @@ export interface Source extends Pick<Query, 'cut'> {
   readonly ifAbsent?: InputValue
 }
 
-/** What a read gives. */
+/** The value or error of one read. */
 export interface Outcome extends Commits {
-  /** The encoded result, so that each run gets a copy that it may change. For an error, what tells it from others. */
+  /** The encoded result, from which each run decodes its own copy. For an error: a fingerprint by which errors are compared. */
   readonly bytes: Uint8Array
   readonly error?: ErrorFrame
   /** A stand-in has answered. */
   readonly isAbsent?: boolean
 }
 
-/** A query, as one of its inputs knows it. */
+/** A live query, as its inputs see it. */
 export interface InputUser {
   changed(): void
   /** {@link Input.isLive} has changed. */
@@ -87,7 +87,7 @@ export class Inputs {
     }
   }
 
-  /** The user has to wait for {@link Input.fresh} before it takes the first outcome. */
+  /** Adds `user` to the input for `source`. The user has to await {@link Input.fresh} before it takes the first outcome. */
   join(source: Source, user: InputUser): Input {
     const input =
       this.#all.get(source.key) ?? new Input(source, this.#clock, () => this.#all.delete(source.key))
@@ -104,22 +104,22 @@ export class Input {
   isLive = true
   readonly source: Source
   readonly #ended: () => void
-  readonly #again: Debounce
-  /** Runs while a watch has no first value. */
-  readonly #late: Debounce
+  readonly #retry: Debounce
+  /** Marks the input as not live if a new watch takes too long for its first value. */
+  readonly #firstValueTimer: Debounce
   #following: FollowedInput | undefined
-  /** Those whose request is under way. Undefined if none is. */
+  /** The callers of `fresh` whose request is in flight. Undefined if no request is. */
   #asked: Ask[] | undefined
-  /** Those who came after it had left. They share the next one. */
+  /** The callers of `fresh` that came after that request had left. They share the next one. */
   #waiting: Ask[] = []
-  /** Those of its own inputs, if it is a live query itself. */
+  /** If this input is itself a live query: the bytes of that query's own inputs. */
   #inputBytes = 0
 
   constructor(source: Source, clock: Clock, ended: () => void) {
     this.source = source
     this.#ended = ended
-    this.#again = new Debounce(clock, AGAIN_MS, () => this.#begin())
-    this.#late = new Debounce(clock, LIVE_MS, () => this.#setLive(false))
+    this.#retry = new Debounce(clock, AGAIN_MS, () => this.#begin())
+    this.#firstValueTimer = new Debounce(clock, LIVE_MS, () => this.#setLive(false))
   }
 
   get bytesPerUser(): number {
@@ -130,13 +130,13 @@ export class Input {
     return this.#asked !== undefined
   }
 
-  /** For a query that waits for it. */
+  /** Why the input has no fresh outcome, for the status of a query that waits for it. */
   get why(): string {
     const why = this.#following?.why() || 'it has not answered'
     return typeof why === 'string' ? `it waits for ${this.source.title}: ${why}` : why.message
   }
 
-  /** Resolves when the outcome is as fresh as a read that begins now. Never if all users leave first. */
+  /** Resolves when the outcome is as fresh as a read that begins now. Never resolves if `user` leaves first. */
   fresh(user: InputUser): Promise<void> {
     return new Promise((resolve) => {
       if (this.#waiting.push({ user, resolve }) === 1) queueMicrotask(() => this.#ask())
@@ -151,8 +151,8 @@ export class Input {
     if (this.users.size > 0) return
     this.#following?.stop()
     this.#following = undefined
-    this.#again.stop()
-    this.#late.stop()
+    this.#retry.stop()
+    this.#firstValueTimer.stop()
     this.#ended()
   }
 
@@ -171,7 +171,7 @@ export class Input {
     })
   }
 
-  /** The first value of a watch is as fresh as a read, so it serves all who wait now. */
+  /** Begins a watch. Its first value is as fresh as a read, so that value answers all pending calls of `fresh`. */
   #begin(): void {
     let hasValue = false
     const hear: Listener = ({ value, live, isOver, error }) => {
@@ -181,17 +181,17 @@ export class Input {
         following.stop()
         this.#following = undefined
         if (hasValue) return this.#begin() // [input-outlasts-errors]
-        if (this.source.cut === undefined) this.#again.ask()
+        if (this.source.cut === undefined) this.#retry.ask()
       }
       this.#take(isOver ? this.#refusal(error) : this.source.valueOf(value), commits)
       this.#setLive(live || isOver)
       if (hasValue) return
       hasValue = true
-      this.#late.stop()
+      this.#firstValueTimer.stop()
       this.#answered()
     }
-    this.#again.stop()
-    this.#late.ask()
+    this.#retry.stop()
+    this.#firstValueTimer.ask()
     this.#asked = [...(this.#asked ?? []), ...this.#waiting.splice(0)]
     const onCost: Relay['onCost'] = (ms, inputBytes = this.#inputBytes) => {
       this.#inputBytes = inputBytes
@@ -227,7 +227,7 @@ export class Input {
     for (const user of [...this.users]) user.liveChanged()
   }
 
-  /** Those who have asked pay alone, or one query could use up the budgets of all that share its input. */
+  /** The callers of `fresh` pay alone, if there are any. Otherwise one query could use up the budgets of all other users. */
   #charge(ms: number): void {
     const payers = this.#asked?.length ? this.#asked.map(({ user }) => user) : [...this.users]
     for (const payer of payers) payer.pay(ms / payers.length)

@@ -9,19 +9,19 @@
 //          ◀────────── changed ────── User/bob
 //     runs on what the inputs have, confirms, and shows the list
 //
-// Each watched method first runs in a pass of its actor (watched-actor.ts). If it returns a promise or reads an input, it
-// is *detached*: the pass goes on without it, and from then on it runs in the loop here. So it holds up nobody else.
+// Each watched method first runs in a pass of its actor (watched-actor.ts). If the method returns a promise or reads an input, it
+// is *detached*: the pass goes on without it, and from then on `LiveQuery` runs it. So it holds up no other watch.
 //
-// - [confirm-before-showing] One input may hear of a transaction before another. So a new result is shown only after all
-//   inputs have proved that they have no other transactions than in its run. Such a proof waits for a transaction in which
-//   its actor has voted, so a transaction that one input had in the run is in all of them.
+// - [confirm-before-showing] One input may learn of a transaction before another. So a new result is shown only after each input
+//   has proved that it still has the transactions that it had during the run. A proof waits for any transaction in which the
+//   input's actor has voted. So a transaction that the run saw in one input is in all inputs.
 // - [busy-query-reads-cut] Steady transactions could fail every confirmation. So after the second, the method runs on all
 //   inputs as they were at one cut (cuts.ts). That result is shown only if none of them has a later transaction.
 // - [fresh-covers-inputs] A request for a fresh value is answered with a result whose inputs were confirmed, or joined,
 //   after the request.
 // - [only-read-inputs-count] A query runs again only for an input that its newest run has read, and holds no others.
-// - [depth-breaks-cycles] A query that is read by another one is kept apart from the same query at any other depth. So none
-//   ever waits for itself, and a circle ends in an error at the greatest depth.
+// - [depth-breaks-cycles] A query that another query reads has a separate feed for each depth of nesting. So no query ever waits
+//   for itself, and a cycle ends in an error at the greatest depth.
 
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
@@ -38,16 +38,16 @@ import type { RecentCommits } from './recent-commits.ts'
 /** The least time between two runs. Faster than a person can see, and slow enough that a busy actor spends its time on calls. */
 export const PASS_MS = 20
 /**
- * After so many confirmations, a result that has its transactions whole is shown, although a newer one is due. An error ends the
- * watch, and may come from half a plain call, so it gets more.
+ * After so many confirmations, a result that shows no transaction by half is shown, even if it is outdated already. An error gets
+ * more tries, because it ends the watch, and may only come from seeing half of a plain call's changes.
  */
 const MOST_TRIES = { values: 2, errors: 10 }
 /** A query that has been at work for this many beats is not live. */
 const LATE_BEATS = 2
-/** With more changes of its own actor during one run, it runs again whatever they were. */
+/** If the query's own actor changes more often during one run, the query runs again without checking what has changed. */
 const MOST_MISSED = 100
 
-/** `run` gives the feed a newer result, and resolves with false if the object cannot do that any more. */
+/** Work on the actor's object. `run` runs a feed's method once, and resolves with false if the object can no longer do so. */
 export type WatchWork = (
   run: (feed: Feed, reading: Reading) => Promise<boolean>,
   whenDurable: (record: number) => Promise<void>,
@@ -69,9 +69,9 @@ export interface QueryOwner extends LiveQueryParts {
   readonly actor: ActorKey
   /** Starts the actor if necessary, and does the work when reads may run. */
   readonly read: (work: WatchWork) => Promise<void>
-  /** Resolves when the query has been told of every change of its own actor that a read would see. */
+  /** Resolves when `ownChanged` has been called for every change of the query's own actor that a read would see. */
   readonly confirm: () => Promise<unknown>
-  /** `askedMs`: the cost of work that was only asked for. */
+  /** Sends the feed's newest result. `askedMs` is the cost of work that only requests for a fresh value have caused. */
   readonly show: (feed: Feed, askedMs: number) => void
   readonly charge: (feed: Feed, ms: number) => void
   readonly liveChanged: (feed: Feed) => void
@@ -81,35 +81,35 @@ export interface QueryOwner extends LiveQueryParts {
 
 interface Held extends HeldInput {
   readonly user: InputUser
-  /** What it adds to {@link LiveQuery.inputBytes}. */
+  /** This input's share of {@link LiveQuery.inputBytes}. */
   bytes: number
 }
 
 export class LiveQuery {
-  /** Until then, the passes of its actor run it. */
+  /** False as long as the method is synchronous, so that the passes of `WatchedActor` run it. */
   isDetached = false
-  /** The size of its inputs. Queries that share one count an equal part each. */
+  /** The bytes of the query's inputs. An input that several queries share counts for each in equal parts. */
   inputBytes = 0
-  /** If another query reads this one: tells which transactions the last result to be shown has (recent-commits.ts). */
+  /** For the queries that read this one: the number `committed` (recent-commits.ts) of the result to be shown. */
   committed = 0
   readonly #feed: Feed
   readonly #owner: QueryOwner
   readonly #held = new Map<string, Held>()
-  /** Those who wait for a fresh value, and for whom no confirmation has succeeded yet. */
+  /** Resolves the calls of `fresh` for which no confirmation has succeeded yet. */
   readonly #asks: (() => void)[] = []
   readonly #interrupt: Signal
-  /** Only during a run, because it holds the actor's object. */
+  /** Set only during a run, because a `Reading` keeps the actor's object in memory. */
   #reading: Reading | undefined
-  /** Those of the newest run. */
+  /** What the newest run has read, by the keys of the inputs. */
   #outcomes: Reading['outcomes'] | undefined
-  /** During a run: the changes of its own actor, because only at the end is it known what it has read. */
+  /** During a run: the changes of the query's own actor. They are checked at the end, when the run's read set is known. */
   #missed: Place[] | undefined
   #phase: 'idle' | 'working' | 'stopped' = 'idle'
   #isOutdated = false
-  /** Undefined if a change has caused the present work. */
+  /** The cost of the present work, if only requests for a fresh value have caused it. Undefined if a change has. */
   #askedMs: number | undefined
   #restsUntil = 0
-  /** Since the present work began. */
+  /** The heartbeats since the present work began. */
   #beats = 0
   /** Why the present work has not found a result to show yet. */
   #obstacle: string | undefined
@@ -122,7 +122,7 @@ export class LiveQuery {
     this.#interrupt = new Signal(owner.clock)
   }
 
-  /** Whether it is about to show something, and nothing seems to be in its way. */
+  /** Whether the query is about to show a result, and waits for no input that is unavailable. */
   get isBehind(): boolean {
     return this.#phase === 'working' && this.why === ''
   }
@@ -135,7 +135,7 @@ export class LiveQuery {
     return awaited?.why ?? this.#obstacle ?? `its method ${this.#feed.method} has not returned`
   }
 
-  /** Resolves like `run`, or with true as soon as the query is detached. */
+  /** Runs the method within a pass. Resolves like `run`, or with true as soon as the method detaches. */
   runInPass(run: Run, whenDurable: WhenDurable): Promise<boolean> {
     return new Promise((resolve, reject) => {
       const reading = this.#newReading(() => {
@@ -143,7 +143,7 @@ export class LiveQuery {
         this.isDetached = true
         this.committed = this.#feed.committed.shown
         this.#missed = []
-        // The method is still on the stack.
+        // The method is still on the stack, so `running` is not assigned before the next microtask.
         this.#begin(() => Promise.resolve().then(() => this.#finish(running, reading, whenDurable)))
         resolve(true)
       })
@@ -154,7 +154,7 @@ export class LiveQuery {
     })
   }
 
-  /** Those places of its own actor have changed. */
+  /** Takes a change of the query's own actor, and runs the method again if it has read what was `changed`. */
   ownChanged(changed: Place): void {
     if (this.#missed !== undefined && this.#missed.length < MOST_MISSED) this.#missed.push(changed)
     else if (this.#missed !== undefined || this.#feed.dependsOn(changed)) this.#changed()
@@ -175,10 +175,10 @@ export class LiveQuery {
   }
 
   beat(): void {
-    this.#weigh(this.#held.values()) // Others may have joined or left its inputs.
+    this.#weigh(this.#held.values()) // The shares change when other queries join or leave these inputs.
     const shares = this.#held.values().reduce((sum, { input }) => sum + 1 / input.users.size, 0)
     if (shares > 0) this.#owner.charge(this.#feed, shares * INPUT_COST_MS.beat)
-    // The input for which it waits may be away for long, and after a change the method may not need it any more.
+    // Interrupt late work after a change: it may be waiting for an unavailable input that the method no longer needs.
     if (this.#phase !== 'working' || ++this.#beats < LATE_BEATS) return
     if (!this.#isOutdated && !this.#missed?.length) return
     if (this.#missed && this.#reading!.waiting > 0) this.#reading!.cancel()
@@ -222,7 +222,7 @@ export class LiveQuery {
     this.#askedMs = undefined
   }
 
-  /** Resolves when the feed's newest result may be shown, with the requests that it answers [fresh-covers-inputs]. */
+  /** Runs and confirms until the newest result may be shown. Resolves with the requests that it answers [fresh-covers-inputs]. */
   async #settle(): Promise<readonly (() => void)[]> {
     const feed = this.#feed
     const answered: (() => void)[] = []
@@ -232,7 +232,7 @@ export class LiveQuery {
       const asks = this.#asks.length
       if (asks + answered.length === 0 && feed.newest === feed.shown) return answered
       if (!(await this.#confirm(this.#held.values()))) continue // [confirm-before-showing]
-      // The reader of a cut judges the result by its `committed`.
+      // A result at a cut needs no rerun: the query that reads it checks its `committed`.
       const isCurrent = !this.#isOutdated || feed.cut !== undefined
       const overtaken = this.#overtaken()
       const isWhole = overtaken.size === 0 && (isCurrent || this.#ownCommitted === feed.committed.newest)
@@ -248,7 +248,7 @@ export class LiveQuery {
     return answered
   }
 
-  /** False if it was interrupted, or has failed. */
+  /** Asks the query's own actor and these inputs to prove that they are fresh. False if that is interrupted, or fails. */
   async #confirm(some: Iterable<Held>): Promise<boolean> {
     const proofs = Array.from(some, ({ input, user }) => input.fresh(user))
     try {
@@ -273,13 +273,13 @@ export class LiveQuery {
     return new Set([...this.#held].filter(isOvertaken).map(([, held]) => held))
   }
 
-  /** [busy-query-reads-cut]. False if the newest result must not be shown. `busy`: those that will probably have moved on. */
+  /** Runs the method at a new cut [busy-query-reads-cut]. False if the result must not be shown. `busy` inputs keep changing. */
   async #runAtCut(busy: ReadonlySet<Held>): Promise<boolean> {
     const cut = await this.#owner.takeCut().catch(reasonOf)
     this.#obstacle = `transactions keep changing its inputs${typeof cut === 'string' ? `, and ${cut}` : ''}`
     if (typeof cut === 'string' || this.#phase === 'stopped') return false
     const quiet = [...this.#held.values()].filter((held) => !busy.has(held))
-    // The method may await its reads one after the other.
+    // Begin all reads at the cut now, because the method may await them one after the other.
     for (const { input } of busy) this.#hold(input.source.at(cut))
     if (!(await this.#confirm(quiet)) || this.#phase !== 'working') return false
     const known = new Map<string, Outcome>()
@@ -294,7 +294,7 @@ export class LiveQuery {
     return this.#outcomes!.values().reduce((most, read) => Math.max(most, read?.committed ?? 0), newest)
   }
 
-  /** For the queries that read this one [committed-always-rises]. */
+  /** Raises `committed` if the result has other transactions, for the queries that read this one [committed-always-rises]. */
   #countCommits(): void {
     const { depth, cut, committed } = this.#feed
     if (!depth) return
@@ -302,12 +302,12 @@ export class LiveQuery {
     const counted = hash53(`${committed.newest} ${inputs}`)
     if (counted === this.#counted) return
     this.#counted = counted
-    // Infinity cannot travel, and only a reader of the cut can get it.
+    // A frame cannot carry Infinity, which only occurs for a query that is read at a cut.
     const highest = Math.min(this.#highestCommitted, Number.MAX_SAFE_INTEGER)
     this.committed = cut === undefined ? Math.max(this.committed + 1, highest) : highest
   }
 
-  /** False if the feed has no newer result, and the query is still outdated. */
+  /** Runs the method after its rest. False if the feed has got no newer result, so that the query is still outdated. */
   async #runAgain(atCut?: AtCut): Promise<boolean> {
     const { clock, read } = this.#owner
     await sleep(clock, Math.max(0, this.#restsUntil - clock.now())) // The changes that arrive together share a run.
@@ -334,11 +334,11 @@ export class LiveQuery {
     if (this.#phase === 'stopped') feed.letGo()
     this.#dropUnless((key) => reading.outcomes.has(key)) // [only-read-inputs-count]
     this.#pay(ranMs)
-    // [passes-are-throttled]. A slow method leaves at least as much time as it takes.
+    // Rest at least as long as the run took, so that a slow method leaves time for calls [passes-are-throttled].
     this.#restsUntil = Math.max(this.#restsUntil, this.#owner.clock.now() + ranMs)
     if (!hasRun) return false
     if (missed.some((changed) => feed.dependsOn(changed))) this.#changed()
-    // [watch-only-committed]
+    // The result may be shown only when the state on which it ran is durable [watch-only-committed].
     return whenDurable(feed.newest!.record).then(
       () => true,
       () => false,

@@ -1,8 +1,8 @@
 // A presence tells an actor that a client is there. It is a watch without a method, whose requests carry a value to the
 // host. So it needs no rules of its own for moves, lost frames, flow control and lost peers.
 //
-// - [presence-belongs-to-page] A page that connects again is the same presence in a later attempt. That replaces the earlier
-//   one, whose gateway may take long to notice the loss. So nobody is there twice, or comes back after leaving.
+// - [presence-belongs-to-page] A page that reconnects is the same presence with a higher `attempt`. The new attempt replaces the
+//   old one, whose gateway may take long to notice the loss. So nobody is present twice, or comes back after leaving.
 
 import { decodeArguments, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { frozen } from '../../../checkpoint/records/frozen.ts'
@@ -29,7 +29,7 @@ export interface PresenceInit extends Omit<ReaderInit, 'method' | 'follow'> {
   readonly follow: (listener: Parameters<ReaderInit['follow']>[0], value: () => Uint8Array) => Following
 }
 
-/** The app's side. */
+/** Begins a presence with the value `first`, and returns the app's handle. */
 export function beginPresence(first: unknown, init: PresenceInit): Presence {
   if (currentScope() !== undefined) refusePresence()
   let value = encodePresent(first)
@@ -78,19 +78,19 @@ function encodePresent(value: unknown): Uint8Array {
 /** The latest attempt of a presence. */
 interface Attendee {
   readonly attempt: number
-  /** It has two for a while, if the end of the first one got lost. */
+  /** Usually one. There are two for a while if the `unwatch` of the first stream got lost. */
   readonly streams: Set<object>
   ask: number
   value: unknown
 }
 
-/** The host's side, for one actor. */
+/** Who is present at one actor, as its host knows it. */
 export class Attendance {
   readonly #makeRef: MakeRef
-  /** By their streams, including those of replaced attempts. */
+  /** The ID of each stream's presence, also for the streams of replaced attempts. */
   readonly #ids = new Map<object, string>()
   readonly #attendees = new Map<string, Attendee>()
-  /** Never changed, because a result that a watch holds may be this very object. */
+  /** The cache of `present`. It is replaced and never changed, because the result of a watch may be this very object. */
   #present: ReadonlyMap<string, unknown> | undefined
 
   constructor(makeRef: MakeRef) {
@@ -125,7 +125,7 @@ export class Attendance {
     this.#present = undefined
   }
 
-  /** Whether a presence has ended with that stream. */
+  /** Removes a stream. Returns whether that has ended a presence. */
   delete(stream: object): boolean {
     const id = this.#ids.get(stream)
     if (id === undefined) return false

@@ -39,7 +39,7 @@ export function checkWatchable(info: TypeInfo, method: string): void {
     throw new UnknownMethodError(why)
 }
 
-/** Undefined if the method may be a live query, which waits for its inputs, and so can have neither a turn nor locks. */
+/** Why the method can't be a live query, which waits for inputs, and so may hold neither a turn nor locks. Else undefined. */
 export function whyNoQuery({ name, ownState, transactions }: TypeInfo, method: string): string | undefined {
   if (!ownState && !transactions.has(method)) return undefined
   const reason = ownState

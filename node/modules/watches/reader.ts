@@ -21,7 +21,7 @@ type Listener = (state: State) => void
 
 /** A reader's handle on its subscription. */
 export interface Following {
-  /** Resolves after the listener has got a state that is as fresh as a read, or the last one. Not before its first. */
+  /** Resolves after the listener has got a state as fresh as a read, or its final state. Call it only after the first value. */
   fresh(): Promise<void>
   /** Why no value has arrived, for error messages; or the whole error. */
   why(): string | Error
@@ -30,7 +30,7 @@ export interface Following {
 
 /** The handle of an input of live queries. */
 export interface FollowedInput extends Following {
-  /** Those in the last state that the listener has got. */
+  /** Which transactions the listener's last state has. */
   commits(): Commits
 }
 
@@ -46,22 +46,22 @@ export interface ReaderInit {
   readonly method: string
   readonly options: CallOptions
   readonly clock: Clock
-  /** Never calls the listener at once. */
+  /** Subscribes `listener`, which is never called synchronously. */
   readonly follow: (listener: Listener, relay?: Relay) => Following
 }
 
-/** Lasts while the reader has at least one listener. */
+/** The subscription of a reader, which lasts while the reader has at least one listener. */
 interface Use {
-  /** Undefined until a method's watch may begin. */
+  /** Inside a method, undefined until the output gate lets the watch begin. */
   following: Following | undefined
-  /** Restarts of its source from before its first value. */
+  /** The restarts that the shared subscription had counted before this reader's first value. */
   restartsBefore: number | undefined
-  /** Undefined for a relay. */
+  /** Gives this reader its own copies of mutable values. Undefined for a relay, which shares them. */
   readonly copies: OwnCopies | undefined
   readonly stop: () => void
 }
 
-/** How often a method's watch looks whether the method has returned. */
+/** How often a watch inside a method checks whether that method has returned. */
 const SCOPE_LOOK_MS = 1000
 
 export class Reader implements Watch<unknown> {
@@ -95,7 +95,7 @@ export class Reader implements Watch<unknown> {
     if (typeof listener !== 'function')
       throw new BadInputError('subscribe needs a function: watch.subscribe(({ value }) => …)')
     let last: State = NOT_BEGUN
-    // What a listener throws is an uncaught error of whoever subscribed, and keeps no other listener from its state.
+    // An error of `listener` is rethrown as an uncaught error of its subscriber, so the other listeners still get the state.
     const hear = AsyncResource.bind((state: State) => {
       if (state === last) return
       last = state
@@ -115,7 +115,7 @@ export class Reader implements Watch<unknown> {
   async fresh(): Promise<void> {
     const { target, clock } = this.#init
     const { promise, resolve, reject } = Promise.withResolvers<void>()
-    // A first value that was asked for earlier may be from before this moment.
+    // If the watch has begun earlier, even its first value may be older than this call.
     const isAskedFor = this.#use?.following !== undefined
     let isAsking = false
     const look = ({ isOver, error, hasValue }: State): void => {

@@ -9,9 +9,9 @@ import type { Arguments } from '../../kernel/call/client.ts'
 import { type CallInterceptor, currentScope } from '../../kernel/call/scope.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import { fromFrame } from '../../kernel/messages/remote-error.ts'
+import type { Clock } from '../../ports/ports.ts'
 import type { FeedLimits } from './feed.ts'
 import type { Input, Inputs, Outcome, Source } from './inputs.ts'
-import type { SharedStopwatch } from './stopwatch.ts'
 import type { Query } from './watch-frames.ts'
 
 /** Enough for the largest page of an index, with a few reads for each row. Each may cost a stream. */
@@ -31,13 +31,13 @@ export interface ReadingParts extends Pick<FeedLimits, 'makeRef'> {
 /** An input, as one query holds it from run to run. */
 export interface HeldInput {
   readonly input: Input
-  /** Resolves when the query may take its outcome [first-value-is-fresh]. Undefined after that. */
+  /** Resolves when the input's outcome is fresh enough for this query [first-value-is-fresh]. Undefined after that. */
   joining: Promise<void> | undefined
 }
 
 export interface AtCut {
   readonly cut: number
-  /** By the keys of their inputs. Undefined if the query follows no inputs, because it is itself read at that cut. */
+  /** Outcomes that are known to fit the cut, by input. Undefined if this query is itself read at the cut, and so runs once. */
   readonly known?: ReadonlyMap<string, Outcome>
 }
 
@@ -50,7 +50,7 @@ export interface ReadingInit {
   /** If the run reads at a cut: its stamp, and the outcomes that are known to be of that cut. */
   readonly atCut: AtCut | undefined
   readonly hold: (source: Source) => HeldInput
-  /** The run may take long. Can be called again. */
+  /** Tells the pass not to wait for this run, which may take long. Can be called more than once. */
   readonly detach: () => void
 }
 
@@ -63,9 +63,9 @@ export function currentReading(): Reading | undefined {
 export class Reading implements CallInterceptor {
   /** Cancelled if nobody needs the result any more. */
   readonly cancellation = new Cancellation()
-  /** The keys of the inputs that it has asked for, with the outcomes that it has got. */
+  /** The inputs that the method has asked for, by key, each with its outcome once that has arrived. */
   readonly outcomes = new Map<string, Outcome | undefined>()
-  /** The number of its reads that have no answer yet. */
+  /** The number of reads that have no answer yet. */
   waiting = 0
   /** The method has returned a promise, or has read an input. */
   isDetached = false
@@ -86,13 +86,13 @@ export class Reading implements CallInterceptor {
   /** Call it when the method begins. */
   begin(): void {
     this.#isRunning = true
-    this.#time()
+    this.#updateStopwatch()
   }
 
   /** Returns the milliseconds that the method has taken, without those for which it has waited for inputs. */
   end(): number {
     this.#isRunning = false
-    this.#time()
+    this.#updateStopwatch()
     return this.#ranMs
   }
 
@@ -113,7 +113,7 @@ export class Reading implements CallInterceptor {
 
   async #call(target: Target, query: Query, mustExist: boolean): Promise<Uint8Array> {
     const { parts, title, depth } = this.#init
-    // [depth-breaks-cycles]
+    // Queries that read each other in a cycle end here [depth-breaks-cycles].
     if (depth >= MOST_DEPTH)
       throw new ReentrantCallError(
         `${title} reads ${target.key}.${query.method}, but is itself read through ${depth} watched methods, which is the limit. They may read each other in a circle. Let one method walk through the actors in a loop`,
@@ -134,7 +134,7 @@ export class Reading implements CallInterceptor {
       )
     this.detach()
     outcomes.set(source.key, outcomes.get(source.key))
-    if (atCut?.known) hold(source) // The query needs its changes after the cut.
+    if (atCut?.known) hold(source) // Also follow the present input, to learn of changes after the cut.
     const known = atCut?.known?.get(source.key)
     const held = known ? undefined : hold(atCut ? source.at(atCut.cut) : source)
     if (held?.joining !== undefined) await this.#wait(held.joining)
@@ -148,18 +148,18 @@ export class Reading implements CallInterceptor {
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     this.#rejections.add(reject)
     this.waiting++
-    this.#time()
+    this.#updateStopwatch()
     outside(() => void joining.then(this.#init.parts.turn).then(resolve))
     try {
       await promise
     } finally {
       this.#rejections.delete(reject)
       this.waiting--
-      this.#time()
+      this.#updateStopwatch()
     }
   }
 
-  #time(): void {
+  #updateStopwatch(): void {
     this.#ranMs += this.#stop?.() ?? 0
     this.#stop = this.#isRunning && this.waiting === 0 ? this.#init.parts.stopwatch.start() : undefined
   }
@@ -167,5 +167,35 @@ export class Reading implements CallInterceptor {
   #cancelled(): Error {
     const message = `nobody needs this run of ${this.#init.title} any more. End the method`
     return new CallCancelledError(message, { executed: 'no' })
+  }
+}
+
+/**
+ * Measures the time of asynchronous methods. What they do after an `await` cannot be told apart, so all runs that wait for no
+ * input share the elapsed time. With a clock for each, 100 concurrent runs would each be charged for all 100.
+ */
+export class SharedStopwatch {
+  readonly #clock: Clock
+  #running = 0
+  #lookedAt = 0
+  /** What a run would have been charged if it had been running from the beginning. */
+  #shareMs = 0
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Returns the function that stops this measurement and gives its milliseconds. Call that function once. */
+  start(): () => number {
+    const before = this.#count(1)
+    return () => this.#count(-1) - before
+  }
+
+  #count(more: number): number {
+    const now = this.#clock.now()
+    if (this.#running > 0) this.#shareMs += (now - this.#lookedAt) / this.#running
+    this.#lookedAt = now
+    this.#running += more
+    return this.#shareMs
   }
 }

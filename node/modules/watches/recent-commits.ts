@@ -1,8 +1,8 @@
 // What a host remembers of the transactions that have changed its actors, so that live queries can show them whole.
 //
 // The primary gives each transaction a *commit stamp*, which is the same at all its actors. Each result that a live query reads
-// comes with a number `committed`, which is no lower than the commit stamps in that result. If the query has taken a cut (cuts.ts),
-// and finds a later transaction in Purse/ada, it asks for her *before-image*: the state that this transaction has found.
+// comes with a number `committed`, which is no lower than the commit stamps in that result. If the query has taken a cut
+// (cuts.ts), and finds a later transaction in an actor, it asks for the *before-image*: the state before that transaction.
 //
 // - [committed-always-rises] Each transaction raises `committed` of its actors, also if its stamp equals that of the last one. So
 //   two results with the same number have the same transactions, even if a second one has undone the first.
@@ -22,21 +22,21 @@ import { CUT_ANSWER_MS, type CutRequest } from './cuts.ts'
 
 /** How long a cut can be read. A query that takes longer is not live any more. */
 const KEEP_MS = 5000
-/** A type gets before-images for this long after a query has asked for one. */
+/** The host keeps before-images for the actors of a type for this long after a query has asked for one. */
 const WANTED_MS = 30_000
 const SWEEP_MS = 1000
-/** So many stay whatever they weigh. An image counts as its whole state, but shares all that has not changed since. */
+/** So many images stay even beyond `mostBytes`. An image counts as a whole state, but shares all its unchanged parts. */
 const LEAST_IMAGES = 16
 
 export interface BeforeImage
   extends Version,
     Stored,
     Pick<ActorLog, 'incarnation' | 'absence' | 'taskQueue'> {
-  /** The commit stamp of the transaction that has found this state. */
+  /** The commit stamp of the transaction that has replaced this state. */
   readonly stamp: number
 }
 
-/** Without `image`, the present state counts. */
+/** An actor as of a cut. Without `image`, the actor's present state applies. */
 export interface AsOfCut {
   readonly committed: number
   readonly image?: BeforeImage | undefined
@@ -44,9 +44,9 @@ export interface AsOfCut {
 
 interface Recent {
   committed: number
-  /** That of its last transaction. */
+  /** The commit stamp of the actor's last transaction. */
   stamp: number
-  /** The cuts up to this one lack their image. */
+  /** Cuts up to this stamp cannot be read, because their before-images were dropped or never kept. */
   lost: number
   readonly images: BeforeImage[]
   changedAt: number
@@ -67,7 +67,7 @@ export class RecentCommits implements CommitObserver {
   readonly #forgotten = new Map<string, number>()
   /** Oldest first, each with its actor and the time when it was taken. */
   readonly #images = new Map<BeforeImage, readonly [Recent, takenAt: number]>()
-  /** These three have the times at which their entries expire: the IDs of open cuts, the stamps of closed ones, and types. */
+  /** These three maps give the time at which each entry expires: IDs of open cuts, stamps of closed cuts, and wanted types. */
   readonly #openCuts = new Map<string, number>()
   readonly #cuts = new Map<number, number>()
   readonly #wanted = new Map<string, number>()
@@ -80,7 +80,7 @@ export class RecentCommits implements CommitObserver {
     this.#sweep = new Debounce(init.clock, SWEEP_MS, () => this.#expire())
   }
 
-  /** Without `log`, the state may lack the shape of its class, and so cannot be a before-image. */
+  /** A transaction is about to change `actor`. `log` is undefined if the state may not fit its class, and so makes no image. */
   committing(actor: ActorKey, stamp: number, log: ActorLog | undefined): void {
     const { clock, stamps } = this.#init
     const before = this.#committed(actor)
@@ -102,7 +102,7 @@ export class RecentCommits implements CommitObserver {
     this.#sweep.ask()
   }
 
-  /** An index learns of a decision only from its record, so a cut waits for that [cut-is-final]. */
+  /** A cut waits for this decision to be durable, because an index learns of it only from its record [cut-is-final]. */
   deciding(durable: Promise<void>): void {
     const forget = () => this.#decisions.delete(durable)
     this.#decisions.add(durable)

@@ -1,11 +1,10 @@
 // One watch (actor, method and arguments), shared by all its readers on this peer. It has one stream from the actor's host
 // at a time, and opens another at each new owner. An "ask" is a numbered request for a provably fresh value.
 //
-// - [values-never-go-back] Only the current stream counts, and of it only the next update in sequence. Its host
-//   has at least the records of all earlier hosts. So values never go back, unless records were lost: that counts as a
-//   restart.
-// - [first-value-is-fresh] A follower gets nothing before the host has answered an ask that left after it came. The method
-//   runs for that ask, because it may read the clock. So the first value is as fresh as a read, even if others have
+// - [values-never-go-back] Only the current stream counts, and only its next update in sequence. The stream's host has at least
+//   the records of all earlier hosts. So values never go back, unless records were lost: that counts as a restart.
+// - [first-value-is-fresh] A follower gets nothing before the host has answered an ask that was sent after the follower joined.
+//   The method runs for that ask, because it may read the clock. So the first value is as fresh as a read, even if others have
 //   watched for long.
 // - [live-needs-proof] A watch is live only while the host proves again and again that it has the newest value
 //   [fresh-needs-confirmation]. Otherwise an old value looks like the current one.
@@ -30,7 +29,7 @@ import type { Announcement, Query, ToHost, ToWatcher, UpdateFrame } from './watc
 
 /** Silence is counted in ticks, because a pause of this process is not the host's fault. */
 export const TICK_MS = 500
-/** A beat comes every 2 s. After 3 s, a frame may be lost. */
+/** After this silence (3 s), the last frame is sent again. A beat comes every 2 s, so a frame has probably been lost. */
 const AGAIN_TICKS = 6
 const LIVE_TICKS = 10
 export const LIVE_MS = LIVE_TICKS * TICK_MS
@@ -48,19 +47,19 @@ export const NOT_BEGUN: WatchState<never> = {
 
 /** Tells which transactions a result has. Two results have the same ones if both fields are equal (recent-commits.ts). */
 export interface Commits {
-  /** No lower than their commit stamps. Infinity if they are not known. */
+  /** No lower than the commit stamps of those transactions. Infinity if they are not known. */
   readonly committed: number
-  /** Who has counted them. */
+  /** The stream or boot that has counted `committed`. Numbers of different counters cannot be compared. */
   readonly by: string
 }
 
 export const NO_COMMITS: Commits = { committed: 0, by: '' }
 
 export interface Follower {
-  /** Gets its share of the time that the method has taken. */
+  /** Gets the follower's share of the time that the method has taken. */
   readonly onCost: ((ms: number, inputBytes?: number) => void) | undefined
   hear(state: WatchState<unknown>): void
-  /** The subscription has failed, but perhaps on an older state than this follower may see [first-value-is-fresh]. */
+  /** The subscription failed before this follower's first value, perhaps on an older state. Join anew [first-value-is-fresh]. */
   missed(): void
 }
 
@@ -71,7 +70,7 @@ export interface SubscriptionInit {
   /** For a presence: its newest value. */
   readonly present: (() => Announcement) | undefined
   readonly trace: TraceHeaders | undefined
-  /** False if the peer cannot be reached. `isLate`: it was sent before. */
+  /** False if the peer cannot be reached. `isLate`: the frame is a repeat. */
   readonly send: (to: PeerId, frame: ToHost, isLate: boolean) => boolean
   /** The subscriptions of this peer, by the tokens of their streams. */
   readonly streams: Map<string, Subscription>
@@ -87,10 +86,10 @@ interface Stream {
 }
 
 export class Subscription {
-  /** Those in the value, or in the error with which it has ended. */
+  /** Which transactions the value has, or the error with which the subscription has ended. */
   commits = NO_COMMITS
   readonly #init: SubscriptionInit
-  /** With the ask that each needs [first-value-is-fresh]. */
+  /** Each follower with the number of the ask that must be answered before it gets a value [first-value-is-fresh]. */
   readonly #followers = new Map<Follower, number>()
   /** The pending `fresh()` promises, by ask, and who waits for each. */
   readonly #asks = new Map<number, PromiseWithResolvers<void> & { readonly by: Set<Follower> }>()
@@ -98,11 +97,11 @@ export class Subscription {
   readonly #retry: Debounce
   #state: WatchState<unknown> = NOT_BEGUN
   #stream: Stream | undefined
-  /** Where the value comes from. */
+  /** The incarnation and record from which the value comes. Undefined before the first value, and for a stand-in's. */
   #origin: (Pick<UpdateFrame, 'record' | 'losses'> & { readonly incarnation: number }) | undefined
   /** The value's digest, for opening a new stream. Empty: a patch did not fit, so the whole value is needed. */
   #digest: string | undefined
-  /** What the registry said at the last look. */
+  /** The actor's shard as `#connect` last found it in the registry. */
   #seen: ShardEntry | undefined
   #asked = 0
   #answered = 0
@@ -113,15 +112,15 @@ export class Subscription {
   #isSuspect = false
   #isLookingUp = false
   #why = 'its host has not answered'
-  /** What the host of the present stream has said since its last proof. */
+  /** Why the present stream's host is waiting, if it has said so since its last proof. */
   #hostsWhy: string | undefined
 
   constructor(init: SubscriptionInit) {
     this.#init = init
-    this.#retry = new Debounce(init.services.clock, 0, () => this.#look())
+    this.#retry = new Debounce(init.services.clock, 0, () => this.#connect())
   }
 
-  /** Why it waits, for errors. */
+  /** Why no fresh value arrives, for error messages. */
   get why(): string {
     return this.#hostsWhy ?? this.#why
   }
@@ -135,7 +134,7 @@ export class Subscription {
     if (this.#followers.delete(follower) && this.#followers.size === 0) this.end(undefined)
   }
 
-  /** Resolves when the value is as fresh as a read that begins now, or at the end. Concurrent calls share an ask. */
+  /** Resolves when the value is as fresh as a read that begins now, or the watch ends. Concurrent calls share an ask. */
   fresh(follower: Follower, mustRun: boolean): Promise<void> {
     if (this.#state.isOver) return Promise.resolve()
     const ask = this.#asked + 1
@@ -151,10 +150,10 @@ export class Subscription {
 
   registryChanged(): void {
     const shard = this.#init.services.mesh.registry?.shards.of(this.#init.target.key)
-    if (shard === undefined || shard !== this.#seen) this.#look()
+    if (shard === undefined || shard !== this.#seen) this.#connect()
   }
 
-  /** Frames to and from that peer may be lost. */
+  /** The connection to `peer` has changed, so frames may have been lost. */
   wayChanged(peer: PeerId): void {
     if (this.#stream !== undefined && peerOfBoot(this.#stream.owner) === peer) this.#send(true)
   }
@@ -175,15 +174,15 @@ export class Subscription {
       if (frame.error?.code === 'NOT_FOUND' && frame.error.kind === 'mesh' && this.#origin)
         return this.end(wasDeleted(this.#init.target)) // [watch-targets-incarnation]
       if (frame.error !== undefined) return this.end(fromFrame(frame.error, this.#init.services.makeRef))
-      this.#leave()
-      this.#wait(frame.why)
+      this.#closeStream()
+      this.#retryLater(frame.why)
     } else if (frame.after === stream.got) this.#take(frame, stream) // [values-never-go-back]
   }
 
-  /** `error`: undefined if nobody follows any more. */
+  /** Ends the watch for all followers. `error` is undefined if the last follower has left. */
   end(error: unknown): void {
     if (this.#state.isOver) return
-    this.#leave()
+    this.#closeStream()
     this.#retry.stop()
     this.#init.ended()
     const late = [...this.#followers].filter(([, ask]) => ask > Math.max(1, this.#answered))
@@ -196,18 +195,18 @@ export class Subscription {
 
   #ask(): void {
     if (this.#state.isOver || !this.#asks.has(this.#asked + 1)) return
-    if (this.#stream === undefined) this.#look()
+    if (this.#stream === undefined) this.#connect()
     else this.#send(false)
   }
 
   /** Begins a stream if there is none to the actor's current owner. */
-  #look(): void {
+  #connect(): void {
     if (this.#state.isOver) return
     const { services, target } = this.#init
     const located = locate(services.mesh, target.key)
     this.#seen = located.shard
     if (located.kind === 'owner') this.#open(located.owner, located.shard)
-    else if (located.kind === 'nowhere') this.#wait(located.why)
+    else if (located.kind === 'nowhere') this.#retryLater(located.why)
     else if (this.#origin !== undefined)
       this.end(wasDeleted(target)) // [watch-targets-incarnation]
     else void this.#awaitOwner()
@@ -217,7 +216,7 @@ export class Subscription {
     const last = this.#stream
     if (last?.owner === owner && last.shard.epoch === shard.epoch) return
     this.#isSuspect ||= last?.got === 0 && last.shard.restarts !== shard.restarts
-    this.#leave()
+    this.#closeStream()
     this.#stream = { token: this.#init.services.exchange.token(), owner, shard, got: 0 }
     this.#init.streams.set(this.#stream.token, this)
     this.#ticksSinceUpdate = 0
@@ -231,19 +230,19 @@ export class Subscription {
     try {
       const why = await services.unused.place(target, this.#init.query.method)
       this.#isLookingUp = false
-      if (why === '') this.#look()
-      else this.#wait(why)
+      if (why === '') this.#connect()
+      else this.#retryLater(why)
     } catch (error) {
       this.end(error)
     }
   }
 
-  #wait(why: string): void {
+  #retryLater(why: string): void {
     this.#why = why
     if (!this.#state.isOver) this.#retry.ask(this.#pause.next())
   }
 
-  #leave(): void {
+  #closeStream(): void {
     if (this.#stream === undefined) return
     const { token, owner } = this.#stream
     this.#stream = undefined
@@ -284,7 +283,7 @@ export class Subscription {
     this.#why = isSent ? 'its host has not answered' : notConnected(services.mesh, owner)
   }
 
-  /** In microtasks, because a follower may leave at that, or throw. */
+  /** Splits a cost among the followers. Calls `onCost` in a microtask, because a follower may leave or throw in it. */
   #charge(us: number | undefined, pays = (_follower: Follower): boolean => true): void {
     if (us === undefined) return
     const payers = [...this.#followers.keys()].filter(pays)
@@ -310,8 +309,8 @@ export class Subscription {
       if (update.patch !== undefined) value = nextValue(value, update.patch, this.#init.services.makeRef)
     } catch {
       this.#digest = ''
-      this.#leave()
-      return this.#wait('a change did not fit the value that this peer has')
+      this.#closeStream()
+      return this.#retryLater('a change did not fit the value that this peer has')
     }
     const { incarnation, record, losses, fresh, isQuery } = update
     const kind = isQuery && { isQuery }
@@ -353,7 +352,7 @@ export class Subscription {
     }
   }
 
-  /** [values-never-go-back]. `losses` counts only accepted losses. A power failure of most replicas can also lose records. */
+  /** Whether the host has lost records [values-never-go-back]. `losses` misses a power failure, so `record` is compared, too. */
   #hasLost({ record, losses }: UpdateFrame): boolean {
     return this.#origin !== undefined && (losses !== this.#origin.losses || record < this.#origin.record)
   }
@@ -363,7 +362,7 @@ export class Subscription {
     this.#tell(0)
   }
 
-  /** Tells the followers that needed a later ask than that, and have got it [first-value-is-fresh]. */
+  /** Gives the state to the followers whose ask is above `answered` and has now been answered [first-value-is-fresh]. */
   #tell(answered: number): void {
     const state = this.#state
     for (const [follower, ask] of this.#followers)
@@ -374,7 +373,5 @@ export class Subscription {
 const wasDeleted = ({ key }: Target): ActorDiedError =>
   new ActorDiedError(
     `${key} was stopped or deleted while it was watched. A new watch shows the present actor of this name`,
-    {
-      executed: 'no',
-    },
+    { executed: 'no' },
   )

@@ -38,7 +38,7 @@ import {
 
 export class Subscriptions {
   readonly #services: CallServices
-  /** Those of the current boot. */
+  /** The host's side of watches, for the current boot. */
   readonly #hosted: () => HostedWatches
   readonly #all = new Map<unknown, Subscription>()
   readonly #streams = new Map<string, Subscription>()
@@ -75,7 +75,7 @@ export class Subscriptions {
     return this.#all.size
   }
 
-  /** A subscription that nobody shares, because it tells the host a value. */
+  /** Begins a presence. Its subscription is never shared, because it carries this client's value to the host. */
   announce(
     target: Target,
     identity: PresenceIdentity | undefined,
@@ -83,11 +83,11 @@ export class Subscriptions {
     value: () => Uint8Array,
   ): Following {
     const { key, attempt } = identity ?? { key: this.#services.exchange.token(), attempt: 0 }
-    const id = hashOf(key) // Views may show it, so it names no peer and no session.
+    const id = hashOf(key) // Other clients may see the ID, so it must reveal no peer and no session.
     return this.follow(target, PRESENCE, hear, undefined, () => ({ id, attempt, value: value() }))
   }
 
-  /** Calls `hear` with a value that is as fresh as a read, and with each state after that. Never at once. */
+  /** Calls `hear` with a value that is as fresh as a read, and with each state after that. Never calls it synchronously. */
   follow(
     target: Target,
     query: Query,

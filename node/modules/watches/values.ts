@@ -7,7 +7,7 @@ import { type Patch, patched, VALUE } from '../../../checkpoint/records/patches.
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { difference } from '../../kernel/draft/diff.ts'
 
-/** Stands for a value when host and watcher find out whether they have the same. */
+/** Lets host and watcher find out whether they have the same value, without sending it. */
 export const digestOfValue = (value: unknown): string =>
   createHash('sha256').update(encode(value)).digest('base64')
 
@@ -15,11 +15,11 @@ export const digestOfValue = (value: unknown): string =>
 export const withPatch = (before: unknown, patch: Uint8Array, makeRef: MakeRef): unknown =>
   patched(before, decodePatch(patch, makeRef) as Patch, new WeakSet())
 
-/** The next value for the app. Even if it comes whole, its unchanged parts are those of `before`. Throws if the patch does not fit. */
+/** Applies an encoded patch for the app. Even a whole value shares its unchanged parts with `before`. Throws on a misfit. */
 export const nextValue = (before: unknown, bytes: Uint8Array, makeRef: MakeRef): unknown =>
   followingValue(before, decodePatch(bytes, makeRef) as Patch)
 
-/** The same for a patch that is decoded. */
+/** Like {@link nextValue}, for a decoded patch. */
 export function followingValue(before: unknown, sent: Patch): unknown {
   const patch = sent[0] === VALUE ? difference(before, sent[1]) : sent
   return patch === undefined ? before : frozen(patched(before, patch, new WeakSet()))

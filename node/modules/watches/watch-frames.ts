@@ -23,7 +23,7 @@ export const WATCH_SERVICE = 'watch'
 export interface Query {
   readonly method: string
   readonly args: Uint8Array
-  /** If a live query reads it: through how many. Its values are then of the type {@link InputValue}. */
+  /** Set if a live query reads this one: the depth of nesting, from 1. Values then have the type {@link InputValue}. */
   readonly depth?: number | undefined
   /** With `depth`: the stamp of a cut, whose later transactions the result should lack. */
   readonly cut?: number | undefined
@@ -38,14 +38,14 @@ export type InputValue =
 export const PRESENCE: Query = { method: '#presence', args: new Uint8Array() }
 export const isPresence = ({ method }: Query): boolean => method === PRESENCE.method
 
-/** The query of a stream whose value is another one whenever the actor may have changed. It starts no actor. */
+/** The query of a stream that gets a new value whenever the actor may have changed. It runs no method, and starts no actor. */
 export const CHANGES: Query = { method: '#changes', args: new Uint8Array(), depth: 1 }
 export const runsMethod = (query: Query): boolean => !isPresence(query) && query.method !== CHANGES.method
 
 /** A presence with its encoded value. */
 export interface Announcement {
   readonly id: string
-  /** The highest one with this ID counts. */
+  /** Of all announcements with this `id`, the one with the highest attempt counts. */
   readonly attempt: number
   readonly value: Uint8Array
 }
@@ -57,7 +57,7 @@ export const keyOfQuery = ({ method, args, depth = 0, cut = 0 }: Query): string 
 interface Asking {
   /** Names the stream. */
   readonly token: string
-  /** The watcher raises it to ask for an update that is as fresh as a read. */
+  /** The watcher raises this number to ask for an update that is as fresh as a read. */
   readonly ask: number
   /** For this ask the method has to run, even if nothing has changed. */
   readonly run?: true | undefined
@@ -77,7 +77,7 @@ export interface WatchFrame extends Asking, Query {
   readonly init?: Uint8Array | undefined
   /** The digest of the value that the watcher has from an earlier stream. */
   readonly digest?: string | undefined
-  /** A host was lost before it answered this watch, which may be the reason. */
+  /** An earlier host was lost before it answered this watch, so the method may have crashed that host. */
   readonly isSuspect?: true | undefined
   readonly trace?: TraceHeaders | undefined
 }
@@ -120,7 +120,7 @@ export interface UpdateFrame extends Charging, Committed {
   readonly losses: number
   /** After this ask had arrived, the host has proved that the value is the newest. */
   readonly fresh?: number | undefined
-  /** With `fresh`: the time of work that was only asked for, in microseconds. Those who have asked pay for it. */
+  /** With `fresh`: the microseconds of work that only asks have caused. The followers that have asked pay for it. */
   readonly askedUs?: number | undefined
   /** The method is asynchronous, and may read other actors. */
   readonly isQuery?: true | undefined
@@ -128,7 +128,7 @@ export interface UpdateFrame extends Charging, Committed {
   readonly inputBytes?: number | undefined
 }
 
-/** A live query cannot prove at present that its value is the newest. It takes the place of a beat. */
+/** Sent in place of a beat while a live query cannot prove that its value is the newest. */
 export interface WaitingFrame {
   readonly kind: 'waiting'
   readonly token: string

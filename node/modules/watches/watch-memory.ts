@@ -4,7 +4,7 @@
 // - [largest-watch-ends] Beyond the limit, the largest watches end. Refusing new ones instead would let one user lock all
 //   others out. Among those of about the same size, the one that has just come or grown ends first.
 
-/** A single value may exceed the limit, as a single state may. So it counts for at most this share. */
+/** A single value may exceed the limit, as a single state may. So a value counts for at most this share of the limit. */
 const GIANT_SHARE = 0.75
 
 interface Held {
@@ -23,7 +23,7 @@ export class WatchMemory {
     this.#mostBytes = mostBytes
   }
 
-  /** Notes what a watch holds now. It may call `end` at once, or that of others. */
+  /** Notes the present size of a watch. Beyond the limit, this calls `end` of this watch or of others before it returns. */
   set(watch: object, valueBytes: number, inputBytes: number, end: () => void): void {
     const bytes = Math.ceil(Math.min(valueBytes, GIANT_SHARE * this.#mostBytes) + inputBytes)
     if (this.#all.get(watch)?.bytes === bytes) return

@@ -44,7 +44,7 @@ export async function admit(parts: WatchableParts, frame: WatchFrame): Promise<A
   }
   if (last !== undefined && last.absence === undefined) {
     const entry = entryIn(shard, actor, last.incarnation)
-    // [client-repeat-is-suspect]. Watches run one after the other, so they are registered together before the first runs.
+    // After a crash, register every watch as a suspect now, before the first of them runs [client-repeat-is-suspect].
     if (shard.crashes && runsMethod(frame)) poisonChecks.expect(entry, () => workOf(frame))
     return entry
   }
@@ -54,7 +54,7 @@ export async function admit(parts: WatchableParts, frame: WatchFrame): Promise<A
     if ((activation?.pending.size ?? 0) > 0) return 'it is being created'
   }
   const error = isKept(last) ? wasStopped(actor) : notFound(actor, info.creates)
-  // Another owner may have created the actor by now.
+  // Report the absence only if this host is still the owner. Another owner may have created the actor by now.
   return host.confirmExistence(actor, shard).then(
     () => Promise.reject(error),
     () => NOT_HERE,
@@ -121,7 +121,7 @@ export class Watchable {
     else await work((feed, reading) => this.#showAbsence(feed, reading), nothingToStore)
   }
 
-  /** An object that is stopping still gives its watchers its last change. */
+  /** Also works on an object that is stopping, whose watchers still need its last change. */
   async #readObject(work: WatchWork): Promise<void> {
     const { residents, commits } = this.#parts
     const { key } = this.#entry
@@ -131,7 +131,7 @@ export class Watchable {
     await activation.live.companion(WatchedRuns).read(commits, work)
   }
 
-  /** A watch ends with a stand-in that fails, because the next stand-in would fail, too. */
+  /** If the stand-in fails, the watch ends with its error, because the next stand-in would fail, too. */
   #readStandIn(work: WatchWork, init: Uint8Array | undefined): Promise<void> {
     const { host, commits } = this.#parts
     return host.standIns.use({ actor: this.#entry.key, init }, (standIn) => {

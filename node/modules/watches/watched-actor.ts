@@ -48,7 +48,7 @@ import { NOT_HERE, type Watchable } from './watchable.ts'
 
 /** A smaller cost gets no update of its own, and waits for the next beat. */
 const NOTABLE_COST_MS = 10
-/** Skipped feeds hold old states. Those with still older ones let go, and compare their next results by content. */
+/** A feed that passes skip holds an old copy of the state. Only so many copies stay; feeds with older ones compare by content. */
 const MOST_OLD_STATES = 2
 
 /** One peer's watch. */
@@ -58,23 +58,23 @@ export interface Stream {
   readonly send: (frame: ToWatcher) => void
   readonly actor: WatchedActor
   readonly feed: Feed
-  /** What the watcher has, once it has got all updates. */
+  /** The edition that the watcher has once it has got all updates. */
   base: Edition | undefined
   /** The number of the last update; 0 before the first. */
   sent: number
-  /** That update, until the watcher acknowledges it [one-update-in-flight]. */
-  underWay: UpdateFrame | undefined
+  /** The last update, until the watcher acknowledges it [one-update-in-flight]. */
+  inFlight: UpdateFrame | undefined
   /** The highest ask that has arrived. */
   asked: number
-  /** An ask for which the next update is fresh [fresh-needs-confirmation]. */
+  /** Set when the next update may say that it is `fresh` for this ask [fresh-needs-confirmation]. */
   proven: number | undefined
   /** The highest ask that has ever been proven; -1 before the first. */
   answered: number
-  /** The highest ask that its live query has been given. */
+  /** The highest ask that was passed on to the feed's `LiveQuery`. */
   passedOn: number
-  /** Its share of the runs since the last update. */
+  /** The stream's share of the method's time since the last update. */
   costMs: number
-  /** The time of the work that was only asked for, until the next fresh update. */
+  /** The time of the work that only this stream's asks have caused. The next fresh update reports it. */
   askedMs: number
   /** Beats since the watcher last said something. */
   silentBeats: number
@@ -107,20 +107,20 @@ export class WatchedActor implements ActorObserver {
   /** The feeds that new watchers join, by their queries. */
   readonly #feeds = new Map<string, Feed>()
   readonly #streams = new Map<Feed, Set<Stream>>()
-  /** For each feed of a method. Most are never detached. */
+  /** Each feed that runs a method has a `LiveQuery`, in case the method turns out to be asynchronous. Most never do. */
   readonly #queries = new Map<Feed, LiveQuery>()
   readonly #owner: QueryOwner
-  /** The feeds for the next pass. */
+  /** The feeds that the next pass has to run even if nothing has changed. */
   readonly #stale = new Set<Feed>()
   /** What has changed since the last pass began, so that a write need not look at the feeds. */
   #changes: Footprint | undefined
-  /** Resolves when the changes so far are shown. Undefined if they are. */
+  /** Resolves when the changes since the last pass began are shown. Undefined if there are none. */
   #behind: PromiseWithResolvers<void> | undefined
-  /** The same for the changes before the running pass. */
+  /** Resolves when the running pass has shown its changes. */
   #passing: PromiseWithResolvers<void> | undefined
-  /** From the first watch of a method. */
+  /** The constructor's arguments for a stand-in, from the first watch of a method that brings any. */
   #standInArgs: Uint8Array | undefined
-  #isFollowing = false
+  #runsPasses = false
   #isBeating = false
 
   constructor(init: WatchedActorInit) {
@@ -163,7 +163,7 @@ export class WatchedActor implements ActorObserver {
     return this.#feeds.has(keyOfQuery(frame))
   }
 
-  /** The caller has to {@link ask} for its first update. */
+  /** Adds a stream. The caller then has to call {@link ask}, or the stream gets no first update. */
   add(frame: WatchFrame, { watcher, send }: Pick<Stream, 'watcher' | 'send'>): Stream {
     const key = keyOfQuery(frame)
     let feed = this.#feeds.get(key)
@@ -188,7 +188,7 @@ export class WatchedActor implements ActorObserver {
       feed,
       base: isPresence(feed) ? NO_VALUE : frame.digest === undefined ? undefined : new Edition(frame.digest),
       sent: 0,
-      underWay: undefined,
+      inFlight: undefined,
       asked: -1,
       proven: undefined,
       passedOn: -1,
@@ -228,7 +228,7 @@ export class WatchedActor implements ActorObserver {
     if (patch !== undefined) this.#changing().addPatch(state, patch)
   }
 
-  /** Concerns the methods without a read set. */
+  /** Causes a pass for the methods without a read set, which any change may affect. */
   changed(): void {
     this.#changing()
   }
@@ -258,7 +258,7 @@ export class WatchedActor implements ActorObserver {
     this.#isBeating = false
   }
 
-  /** [watch-lets-actor-sleep] */
+  /** Frees all values, and keeps their digests, so a sleeping actor's watches take little memory [watch-lets-actor-sleep]. */
   passivated(): void {
     for (const feed of this.#streams.keys()) feed.forget()
     for (const { base } of this.#all()) base?.forget()
@@ -282,11 +282,11 @@ export class WatchedActor implements ActorObserver {
     const { feed, token, proven } = stream
     const { shown } = feed
     if (shown === undefined || !this.#streams.get(feed)?.has(stream)) return
-    if (stream.underWay !== undefined) return // [one-update-in-flight]
+    if (stream.inFlight !== undefined) return // [one-update-in-flight]
     if (stream.sent === 0 && proven === undefined) return // [fresh-needs-confirmation]
     if ('error' in shown) return this.#end(stream, shown.error)
     const patch = shown.edition.patchFrom(stream.base)
-    if (patch === 'forgotten') return this.#rerun(feed) // [watch-lets-actor-sleep]
+    if (patch === 'forgotten') return this.#rerun(feed) // the value was freed at passivation [watch-lets-actor-sleep]
     const { maxBytes, nextNumber, actor } = this.#init
     if (patch !== undefined && patch.length > maxBytes)
       return this.#end(stream, toFrame(tooLarge('result', patch.length, maxBytes)))
@@ -314,7 +314,7 @@ export class WatchedActor implements ActorObserver {
     if (proven === stream.asked) stream.askedMs = 0
     stream.costMs = 0
     stream.sent = update.n
-    stream.underWay = update
+    stream.inFlight = update
     stream.proven = undefined
     stream.send(update)
   }
@@ -346,7 +346,7 @@ export class WatchedActor implements ActorObserver {
     })
   }
 
-  /** [fresh-needs-confirmation] */
+  /** Confirms that this host has the newest state, and then answers the streams' asks [fresh-needs-confirmation]. */
   async #prove(streams: readonly Stream[]): Promise<void> {
     const asks = streams.map(({ asked }) => asked)
     try {
@@ -371,14 +371,14 @@ export class WatchedActor implements ActorObserver {
   }
 
   #answer(stream: Stream, ask: number): void {
-    // A transaction that has deleted the actor is over before the tombstone is written, which ends the stream.
+    // Prove nothing to a live query during a deletion: its transaction is over, but the tombstone has yet to end the stream.
     if (stream.feed.depth && this.#init.actor.isEnding()) return
     stream.answered = Math.max(stream.answered, ask)
     stream.proven = stream.answered
     this.tell(stream)
   }
 
-  /** [fresh-covers-inputs] */
+  /** Lets the live query answer the ask, because its inputs have to be confirmed, too [fresh-covers-inputs]. */
   #passOn(stream: Stream, ask: number): void {
     stream.passedOn = ask
     void this.#queryOf(stream.feed)!
@@ -386,13 +386,13 @@ export class WatchedActor implements ActorObserver {
       .then(() => this.#answer(stream, ask))
   }
 
-  /** A beat asks no input, because each has beats of its own. So it only repeats the last answer [live-needs-proof]. */
+  /** The beat of a live query repeats the last answer. It asks no input, because each has beats of its own [live-needs-proof]. */
   #proveQuery(stream: Stream, why: string): void {
     if (why !== '') stream.send({ kind: 'waiting', token: stream.token, why })
     else if (stream.answered >= 0) this.#answer(stream, stream.answered)
   }
 
-  /** Undefined if the passes run the feed. */
+  /** The feed's `LiveQuery` if it is detached. Undefined if the passes run the feed. */
   #queryOf(feed: Feed): LiveQuery | undefined {
     const query = this.#queries.get(feed)
     return query?.isDetached ? query : undefined
@@ -413,13 +413,13 @@ export class WatchedActor implements ActorObserver {
 
   #fallBehind(): void {
     this.#behind ??= Promise.withResolvers()
-    if (!this.#isFollowing) outside(() => void this.#follow())
+    if (!this.#runsPasses) outside(() => void this.#runPasses())
   }
 
-  /** [one-pass-at-a-time] */
-  async #follow(): Promise<void> {
+  /** Runs passes, one after the other, until no change is left to show [one-pass-at-a-time]. */
+  async #runPasses(): Promise<void> {
     const { clock } = this.#init
-    this.#isFollowing = true
+    this.#runsPasses = true
     await sleep(clock, 0) // The calls that arrived together share a pass.
     while (this.#behind !== undefined && this.check()) {
       const since = clock.now()
@@ -433,7 +433,7 @@ export class WatchedActor implements ActorObserver {
       // [passes-are-throttled]. Slow methods leave the actor's calls at least as much time as they take.
       await sleep(clock, Math.max(since + PASS_MS - clock.now(), workedMs ?? 0))
     }
-    this.#isFollowing = false
+    this.#runsPasses = false
   }
 
   /** Hands the waiters of a failed pass to the next one. */
@@ -443,8 +443,8 @@ export class WatchedActor implements ActorObserver {
   }
 
   /**
-   * The feeds for a pass. Those that run elsewhere only hear of the changes. A run that was only asked for is not charged
-   * to all, or one could use up the budgets of others.
+   * Returns the feeds that this pass has to run, and tells the detached queries what has changed. `charged` omits the feeds that
+   * run only because somebody has asked. Otherwise one watcher could use up the budgets of the others.
    */
   #takeDue(): { readonly feeds: readonly Feed[]; readonly charged: ReadonlySet<Feed> } {
     const changed = this.#changes?.root
@@ -473,7 +473,7 @@ export class WatchedActor implements ActorObserver {
     return { feeds, charged }
   }
 
-  /** For a stream of `CHANGES`. Its watcher then reads the state, and that read waits until the change is durable. */
+  /** Gives a feed of `CHANGES` a new value. It need not wait for durability: the watcher's read of the state does. */
   #announceChange(feed: Feed): void {
     feed.newest = { edition: new Edition({ value: [this.entry.epoch, this.#init.nextNumber()] }), record: 0 }
     this.#show(feed, 0, 0)
@@ -500,7 +500,7 @@ export class WatchedActor implements ActorObserver {
         }
         workedMs = clock.now() - since
         durable = whenDurable(ran.reduce((last, { newest }) => Math.max(last, newest?.record ?? 0), 0))
-        durable.catch(() => {}) // It is awaited after the actor's turn.
+        durable.catch(() => {}) // `durable` is awaited below, after the actor's turn.
       }
       await actor.read(work, this.#standInArgs)
       await durable // [watch-only-committed]

@@ -48,7 +48,7 @@ export class WatchedRuns implements Companion {
     this.#actor = actor
   }
 
-  /** A watched method runs, or waits for an input. A live query does that after its work has given the turn back. */
+  /** Whether a watched method runs or waits for an input. A live query does so after `read` has given the turn back. */
   get isBusy(): boolean {
     return this.#running > 0
   }
@@ -67,7 +67,7 @@ export class WatchedRuns implements Companion {
   }
 }
 
-/** Gives the feed the result on the newest state, in a turn. False if the object cannot do that any more, or at a cancellation. */
+/** Runs the feed's method in a turn, under a poison check if it is a suspect. False after a lost object or a cancellation. */
 async function runWatched(parts: WatchedParts, feed: Feed, reading: Reading): Promise<boolean> {
   const { entry, services, log } = parts
   const work = () => workOf(feed)
@@ -165,14 +165,14 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
   })
   mark(entry.key, method)
   if (!(outcome instanceof Promise)) return take(outcome)
-  base.copy.hold() // The result may have parts of it.
+  base.copy.hold() // The result may point into this copy, which must not change meanwhile.
   return new Promise<boolean>((resolve, reject) => {
     cancellation.listen(() => resolve(false))
     outcome.then((ended) => resolve(!cancellation.isCancelled && take(ended))).catch(reject)
   }).finally(() => base.copy.letGo())
 }
 
-/** A before-image counts only if this object is like the one that had it [missing-image-shows]. */
+/** The state to read at `cut`. An image that this object cannot run on is replaced by the present state [missing-image-shows]. */
 function stateFor({ entry, info, commits }: WatchedParts, cut: number | undefined): AsOfCut {
   const asOf = commits.asOf(entry.key, cut)
   if (asOf.image === undefined) return asOf
@@ -180,7 +180,7 @@ function stateFor({ entry, info, commits }: WatchedParts, cut: number | undefine
   return fits ? asOf : commits.asOf(entry.key, undefined)
 }
 
-/** All that leaves a method passes its gate, except for the reads that inputs answer. */
+/** The error of a watched method's gate, which everything passes that leaves the method, except the reads that inputs answer. */
 const notLive = (actor: string, method: string): Error =>
   new StateError(
     `${actor}.${method} is watched, so it can only await methods in readOnly, stored states, and the pages, rows and counts of indexes. These run it again when they change. Use one of them instead of a feed, a watch or a status`,

@@ -1,5 +1,5 @@
-// One attempt of a step, from its record to its outcome. It is the only part of a workflow that runs outside of turns, so
-// it changes nothing itself: it tells its run when it has updates or an outcome.
+// One attempt of a step, from its record to its outcome. An attempt is the only part of a workflow that runs outside of turns, so
+// it stores nothing itself: it tells its `WorkflowRun` when it has updates or an outcome.
 
 import { hash } from 'node:crypto'
 import { encode } from '../../../checkpoint/records/codec.ts'
@@ -20,9 +20,9 @@ import { blamedFor, invoke, NOTED } from './invoke.ts'
 import type { Slot } from './slots.ts'
 import type { StepEntry, WorkflowHead } from './workflow-table.ts'
 
-/** The time of a step without a `timeoutMs`. Longer than a model takes for an answer. */
+/** The time limit of a step without a `timeoutMs`. Longer than a language model takes for an answer. */
 const STEP_MS = 10 * 60_000
-/** Compensation waits this long for a function that goes on after its time limit. Most clients of HTTP give up within it. */
+/** How long a compensation waits for a timed-out function that is still running. Most HTTP clients give up sooner. */
 const OVERTIME_MS = 60_000
 
 /** How code of a workflow has ended. The result is encoded. */
@@ -30,10 +30,7 @@ export type Ending =
   | { readonly result: Uint8Array }
   | { readonly error: ErrorFrame; readonly isMistake?: boolean }
 
-/**
- * Errors of the mesh about the code itself [bug-is-no-outcome]. Those of calls to other actors arrive under another
- * name.
- */
+/** Codes of errors that show a bug in the workflow's code [bug-is-no-outcome]. A called actor's errors have another name. */
 const MISTAKES: ReadonlySet<string | undefined> = new Set([
   'BAD_STATE_CHANGE',
   'UNSERIALISABLE_STATE',
@@ -53,14 +50,14 @@ export class Attempt {
   #span: RunSpan | undefined
   #isOver = false
   ending: Ending | undefined
-  /** Its function has begun and not returned, and is still worth waiting for. */
-  isAtWork = false
+  /** The step's function has begun and not returned. Also false once it has outlived its time limit by `OVERTIME_MS`. */
+  isExecuting = false
   #outcome: RunOutcome = 'aborted'
-  /** When its function was asked to stop, on the monotonic clock. */
+  /** When the step's function was asked to stop, on the monotonic clock. */
   #stoppedAt = Number.POSITIVE_INFINITY
-  /** It was not allowed to clean up, so the step may hold a lock until its next attempt. */
-  isUnclean = false
-  /** Unique among the attempts of this object. */
+  /** A call to clean up was refused because another attempt follows. Until that attempt, the step may still hold a lock. */
+  missedCleanUp = false
+  /** Unique among the attempts on the actor's current object. */
   id = ''
   /** The step has made updates that are not stored yet. */
   hasUpdates = false
@@ -77,7 +74,7 @@ export class Attempt {
     return ruleFor('step', this.#outcome).retry
   }
 
-  /** Call it in the turn that has recorded `step`. `isLast`: no attempt would follow. Rejects if the actor ends here. */
+  /** Call it in the turn that has recorded `step`. `isLast` says that no retry would follow. Rejects if the actor stops here. */
   async run(
     head: WorkflowHead,
     step: StepEntry,
@@ -93,7 +90,7 @@ export class Attempt {
     await log.whenDurable(log.sequence) // [attempt-after-commit]: the next host has to know of this attempt
     if (this.#isOver) return
     this.#span = tracing.tracer?.run({ type: info.name, method, step: name }, trace)
-    // A job has the same seeds in every mesh, and two meshes may use one outside service.
+    // A cron job has the same seeds in every mesh. Without the mesh's ID, two meshes would send one key to an outside service.
     const stepKey = hash('sha256', `${services.taskQueue.firstMeshId()} ${key} ${name}`).slice(0, 32)
     const args = encode([stepKey, attempt, this.id])
     const id = { caller: actorCaller(entry.key, entry.incarnation), n, path: '' }
@@ -107,26 +104,26 @@ export class Attempt {
     })
     const waits = services.waits(entry.key)
     const limitMs = timeoutMs ?? STEP_MS
-    let isLate = false
+    let hasTimedOut = false
     const timeOut = (): void => {
       if (calls.hasCleanedUp) this.#outcome = 'ambiguous'
       this.fail({ error: toFrame(tooLong(name, limitMs, calls.hasCleanedUp)) })
     }
-    const look = (): void => {
+    const checkTimeLimit = (): void => {
       const now = services.clock.now()
-      // The default limit begins anew after a computation [only-computations-run-long].
+      // A step may await a long computation, so the default limit starts again after each [only-computations-run-long].
       const leftMs = (info.isolation === undefined ? waits.computedAt : now) + limitMs - now
       if (timeoutMs === undefined && leftMs > 0 && !this.#cancellation.isCancelled) {
-        this.#timer = services.clock.setTimer(leftMs, look)
+        this.#timer = services.clock.setTimer(leftMs, checkTimeLimit)
         return
       }
-      isLate = true
+      hasTimedOut = true
       if (!isLast() || !calls.hasCalled) return timeOut()
-      this.#timer = services.clock.setTimer(GRACE_MS, timeOut) // [last-run-cleans-up]
+      this.#timer = services.clock.setTimer(GRACE_MS, timeOut) // time to undo its calls [last-run-cleans-up]
       this.#askToStop()
     }
-    this.#timer = services.clock.setTimer(limitMs, look)
-    this.isAtWork = true
+    this.#timer = services.clock.setTimer(limitMs, checkTimeLimit)
+    this.isExecuting = true
     this.#slot?.begun()
     const outcome = await invoke(
       this.#parts,
@@ -141,22 +138,22 @@ export class Attempt {
         isTimed: timeoutMs !== undefined && timeoutMs < NO_LIMIT_MS,
         waits,
         span: this.#span,
-        supervisor: new FlowScope('step', (request) => this.#hear(request)),
+        supervisor: new FlowScope('step', (request) => this.#handleRequest(request)),
       },
     ).finally(() => this.#slot?.free())
     this.#stopWaiting()
     if (this.#isOver) return
-    if (isLate) return timeOut()
+    if (hasTimedOut) return timeOut()
     const thrown = calls.ambiguity ?? ('error' in outcome ? outcome.error : undefined)
     const [how, error] = thrown ? calls.threw(thrown) : (['returned'] as const)
     this.#outcome = how
     this.#end(error ? { error } : outcome)
   }
 
-  /** [last-run-cleans-up] */
+  /** Only the last attempt may call actors to clean up, for `GRACE_MS` after it was asked to stop [last-run-cleans-up]. */
   #mayCleanUp(isLast: boolean): boolean {
     if (isLast) return !this.#isOver && this.#parts.services.clock.now() < this.#stoppedAt + GRACE_MS
-    this.isUnclean = true
+    this.missedCleanUp = true
     this.#wake()
     return false
   }
@@ -166,24 +163,24 @@ export class Attempt {
     this.#cancellation.cancel()
   }
 
-  /** Ends it with an error, whatever its function does or has returned. */
+  /** Ends the attempt with an error, even if the step's function is still running or has already returned. */
   fail(ending: Ending): void {
     this.#end(ending)
     this.abort()
-    if (this.isAtWork)
+    if (this.isExecuting)
       this.#timer = this.#parts.services.clock.setTimer(OVERTIME_MS, () => this.#stopWaiting())
   }
 
-  /** Asks its function to stop. One that has not begun never does, and `error` is its outcome. */
+  /** Asks a running function to stop. If the function has not begun, it never will, and `error` becomes the outcome. */
   cancel(error: ErrorFrame): void {
-    if (this.isAtWork) this.#askToStop()
+    if (this.isExecuting) this.#askToStop()
     else if (!this.#isOver) this.fail({ error })
   }
 
   /** Discards the attempt's updates, and its outcome unless that has arrived. */
   abort(): void {
     this.#close('INTERRUPTED')
-    if (this.isAtWork) this.#slot?.freeWithin(OVERTIME_MS)
+    if (this.isExecuting) this.#slot?.freeWithin(OVERTIME_MS)
     else this.#slot?.free()
     this.isAborted = true
     this.hasUpdates = false
@@ -191,15 +188,15 @@ export class Attempt {
   }
 
   #stopWaiting(): void {
-    this.isAtWork = false
+    this.isExecuting = false
     this.#timer?.cancel()
     this.#wake()
   }
 
-  #hear(request: FlowRequest): Promise<Uint8Array> {
+  #handleRequest(request: FlowRequest): Promise<Uint8Array> {
     if (request.kind === 'update') {
       this.hasUpdates = !this.isAborted
-      this.#updated() // Also if they are dropped, which the executor learns in that turn.
+      this.#updated() // Also after an abort: the executor needs a turn to learn that the updates are dropped.
     } else if (request.kind === 'mistake' && !this.#isOver)
       this.fail({ error: request.error, isMistake: true })
     return NOTED
@@ -218,7 +215,7 @@ export class Attempt {
   }
 }
 
-/** For a step or a turn of the workflow with that key [seed-outlasts-restore]. */
+/** The seed of a step or turn, made from its name and the workflow's `key`, so a restore keeps it [seed-outlasts-restore]. */
 export const seedOfName = (
   key: string,
   { name, at, throws }: Pick<StepEntry, 'name' | 'at' | 'throws'>,

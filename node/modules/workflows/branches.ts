@@ -4,8 +4,8 @@
 //
 //     await Promise.race([flow.until('reply', () => this.state.inbox.shift()), flow.sleep('limit', DAY)])
 //
-// the wait stays open, and would take the next message for nobody. But a workflow awaits nothing except its names. So if
-// a branch has one open name, it awaits that one. And if it has begun several at once, it cannot go on before one ends.
+// the wait stays open, and would take the next message for nobody. But a workflow awaits nothing except its names (run.ts). So a
+// branch with one open name awaits that name. And a branch that has begun several at once cannot go on before one of them ends.
 //
 // - [only-awaited-waits-take] A wait takes something out of the state only in these two cases, which must also hold for
 //   the branches around its own. Otherwise the workflow fails, and the state keeps the message.
@@ -13,28 +13,28 @@
 import { invariant } from '../../../mesh/invariant.ts'
 import type { BranchId, Site } from './flow-requests.ts'
 
-/** A `flow.race` or `flow.all`. In the branch around it, it counts as one name. */
+/** A `flow.race` or `flow.all`. In its parent branch, the whole fork counts as one open name. */
 export interface Fork {
   readonly number: number
   readonly parent: FlowBranch
   readonly branches: Map<string, FlowBranch>
-  /** It has `cancellable: false`, which holds for all that is in it. */
+  /** The fork has `cancellable: false`, so a cancellation from outside reaches none of its branches. */
   readonly isShielded: boolean
-  /** The key of the branch that has won, if it is a race. */
+  /** The key of the winning branch. Undefined for `flow.all`, and while the race is open. */
   readonly winner: () => string | undefined
 }
 
 export class FlowBranch {
   readonly key: string
-  /** Undefined for the method. */
+  /** Undefined for the root branch, which is the workflow's method itself. */
   readonly fork: Fork | undefined
-  /** Its function has returned or thrown. */
+  /** The branch's function has returned or thrown. */
   isOver = false
-  /** It is cancelled, and a name has told its code so. */
+  /** The branch is cancelled, and its code has already seen a name reject with that cancellation. */
   hasGotCancellation = false
-  /** The numbers of its open names and forks. */
+  /** The `closure` numbers of the branch's open names, and the numbers of its open forks. */
   readonly #open = new Set<number>()
-  /** The batch of all that is open, if they have the same one and none of it has ended. */
+  /** The `Site.batch` that all open names share. Undefined if they were begun at different times, or one has ended. */
   #batch: number | undefined
 
   constructor(key = '', fork?: Fork) {
@@ -51,18 +51,18 @@ export class FlowBranch {
     if (this.#open.delete(number)) this.#batch = undefined
   }
 
-  /** For a branch of `flow.all` that is over. Like `Promise.all`, that ends with its last branch, or its first error. */
+  /** Call it when a branch of `flow.all` has ended. Like `Promise.all`, the fork ends with its last branch or first error. */
   join(hasThrown: boolean): void {
     if (hasThrown || this.fork?.branches.values().every(({ isOver }) => isOver))
       this.fork?.parent.leave(this.fork.number)
   }
 
-  /** The code certainly awaits what is open here [only-awaited-waits-take]. */
+  /** Whether the code certainly awaits this branch's open names, so that a wait may take a value [only-awaited-waits-take]. */
   get isAwaited(): boolean {
     return this.#path.every((each) => each.#isWanted && (each.#open.size === 1 || each.#batch !== undefined))
   }
 
-  /** No other name could race with the one that is open here. */
+  /** Whether this branch and each around it have exactly one open name or fork, so that nothing runs beside that name. */
   get isSequential(): boolean {
     return this.#path.every((each) => each.#isWanted && each.#open.size === 1)
   }
@@ -75,7 +75,7 @@ export class FlowBranch {
     return this.#path.some(({ fork }) => fork?.isShielded)
   }
 
-  /** It is a loser of that race, or within one. */
+  /** Whether this branch, or one around it, has lost `race`. */
   hasLostIn(race: Fork): boolean {
     return this.#path.some((each) => each.fork === race && each.hasLost)
   }
@@ -95,7 +95,7 @@ export class FlowBranch {
     return !this.isOver && (this.fork === undefined || this.fork.parent.#open.has(this.fork.number))
   }
 
-  /** It, and the branches around it. */
+  /** This branch and its ancestors, the innermost first. */
   get #path(): readonly FlowBranch[] {
     return this.fork === undefined ? [this] : [this, ...this.fork.parent.#path]
   }

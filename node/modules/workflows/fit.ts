@@ -10,7 +10,7 @@ import { converted, hasArguments, needsConversion, type WorkReader } from '../..
 import type { NameRequest } from './flow-requests.ts'
 import type { StepEntry, WorkflowStart } from './workflow-table.ts'
 
-/** The result of a wait whose time is over. */
+/** The encoded `undefined`: the result of a sleep, and of an `until` that has timed out. */
 export const UNDEFINED = encodeUser(undefined, 'result').slice()
 
 export class Fit {
@@ -20,7 +20,7 @@ export class Fit {
   #reached = 0
   /** The first new name without `{ added: true }`. */
   #unknown: string | undefined
-  /** The code has gone on to a stored name after that, so the new one may stand in for any that it has missed. */
+  /** The code has asked for a stored name after `#unknown`. So `#unknown` may be a new name for any step in `#missed`. */
   #isAmongStored = false
 
   constructor(steps: ReadonlyMap<string, StepEntry>) {
@@ -37,7 +37,7 @@ export class Fit {
     }
   }
 
-  /** Why the code must not go on or end. Ask when it has got all stored outcomes that it waits for. */
+  /** The error if the code does not fit, given how it has ended so far. Ask only after replaying all stored outcomes. */
   problem(end: 'returned' | 'cancelled' | undefined): Error | undefined {
     if (this.#unknown === undefined && end === undefined) return undefined
     const isDone = this.#unknown === undefined && end === 'returned'
@@ -50,11 +50,11 @@ export class Fit {
   }
 }
 
-/** A retry of the dead letter has reset this name, and the corrected code may omit it. */
+/** Whether a retry of the failed workflow has reset this name. The corrected code may then omit the name. */
 const isReset = ({ kind, end, attempts, errors }: StepEntry): boolean =>
   end === undefined && attempts === 0 && (kind === 'step' || kind === 'turn' || errors.length > 0)
 
-/** After any other outcome, the code has probably taken another way. */
+/** False after an error, a cancellation or a time-out, because the code has then probably taken another path. */
 const hasSucceeded = ({ kind, end }: StepEntry): boolean =>
   end?.how === 'done' && (kind !== 'until' || Buffer.compare(end.value, UNDEFINED) !== 0)
 
@@ -63,7 +63,7 @@ const unfit = ({ name, end }: StepEntry, unknown: string | undefined): Error =>
     `this workflow has "${name}" (${end?.how ?? 'open'}), but its code ${unknown === undefined ? 'ends without it' : `asks for "${unknown}" instead`}. Keep "${name}" while workflows have it, and give { added: true } to a name that was put before it. If the code is the same, it depends on a clock, chance or a variable that a name has set: return that from a step. Then retry`,
   )
 
-/** The head of a workflow for this class, and the steps that have results. Throws UnfitWork. */
+/** Converts the arguments and the steps' results to the version of `reader`. Omits steps without a result. Throws UnfitWork. */
 export function workflowFor<Head extends WorkflowStart>(
   reader: WorkReader,
   head: Head,

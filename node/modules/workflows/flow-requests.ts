@@ -19,7 +19,7 @@ export interface BranchId {
 export interface Site {
   /** Undefined in the method itself. */
   readonly branch: BranchId | undefined
-  /** The same for all that it has asked for without an `await` in between. */
+  /** The same number for all requests that the code makes without an `await` in between. */
   readonly batch: number
 }
 
@@ -31,7 +31,7 @@ export type NameRequest = {
 } & NameOptions
 
 export interface NameMarks {
-  /** Undefined if the code does not say. */
+  /** Undefined if the code has not given the option. */
   readonly cancellable: boolean | undefined
   readonly isAdded: boolean
 }
@@ -40,13 +40,13 @@ export type NameOptions = NameMarks &
   (
     | {
         readonly kind: 'step'
-        /** Undefined: the default, which does not count computations. */
+        /** The time limit. Undefined means the default, which starts again after each computation that the step awaits. */
         readonly ms: number | undefined
         readonly retry: Required<RetryOptions>
         readonly limit: StepLimit | undefined
       }
     | { readonly kind: 'turn' | 'until' | 'sleep'; readonly ms: number | undefined }
-    /** Its `closure` is the number of its fork, and its outcome is the key of the winner. */
+    /** For a race, `closure` is also the number of the fork, and the outcome is the key of the winning branch. */
     | { readonly kind: 'race'; readonly ms: undefined; readonly keys: readonly string[] }
   )
 
@@ -58,7 +58,7 @@ export type FlowRequest =
   | { readonly kind: 'all'; readonly fork: number; readonly keys: readonly string[]; readonly site: Site }
   /** The function of a branch has returned or thrown. */
   | { readonly kind: 'settled'; readonly branch: BranchId; readonly error: ErrorFrame | undefined }
-  /** An attempt has updates. The closure {@link STORE_UPDATES} takes them. */
+  /** A step has called `update`. The host should run the closure {@link STORE_UPDATES} soon. */
   | { readonly kind: 'update' }
   /** The method has returned, or thrown its cancellation. Its other branches may still ask for names. */
   | { readonly kind: 'end'; readonly error: ErrorFrame | undefined }
@@ -106,7 +106,7 @@ export class FlowScope implements Supervisor {
     return this.#refuse(`a workflow can ${what} only in a turn. ${instead}`)
   }
 
-  /** [bug-is-no-outcome] */
+  /** Reports `error` as a bug, which fails the workflow even if the code catches it [bug-is-no-outcome]. Returns `error`. */
   mistake<Thrown>(error: Thrown): Thrown {
     void this.ask({ kind: 'mistake', error: toFrame(error) })
     return error
@@ -117,6 +117,6 @@ export class FlowScope implements Supervisor {
   }
 }
 
-/** Undefined unless the scope is one of a workflow's code. */
+/** The `FlowScope` that supervises `scope`. Undefined outside the code of a workflow. */
 export const flowOf = (scope: Pick<CallScopeInit, 'supervisor'> | undefined): FlowScope | undefined =>
   scope?.supervisor instanceof FlowScope ? scope.supervisor : undefined

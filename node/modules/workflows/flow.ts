@@ -1,5 +1,5 @@
-// The `flow` that a workflow's method gets. It decides nothing: it checks what the code asks for, keeps its functions, and
-// tells the host (./run.ts), which runs them by their numbers.
+// The `flow` that a workflow's method gets. This side decides nothing. It checks each request of the code, keeps the function
+// that came with the request under a number, and tells the host (./run.ts), which runs the function by that number.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { inspect, types } from 'node:util'
@@ -12,6 +12,7 @@ import { outside } from '../../api/running-call.ts'
 import type {
   RaceOptions,
   Step,
+  StepLimit,
   StepOptions,
   TurnOptions,
   UntilOptions,
@@ -35,20 +36,19 @@ import {
   STORE_UPDATES,
 } from './flow-requests.ts'
 import { FrozenCopies, storing } from './frozen-copies.ts'
-import { limitOf } from './step-limit.ts'
 import { Updates } from './updates.ts'
 
 const MAX_NAME_LENGTH = 256
 
 type Closure = (...args: never[]) => unknown
-/** Throws if the arguments of a name are wrong. */
+/** Validates the arguments of a name, and returns its function and options. Throws if the arguments are wrong. */
 type Check = () => readonly [Closure, NameOptions]
 type Branches = Readonly<Record<string, () => unknown>>
 
 /** The branch whose code is running, also after an `await` and in the functions that it calls. */
 const runningBranch = new AsyncLocalStorage<{ readonly of: Flow; readonly id: BranchId }>()
 
-/** The flows of one object. */
+/** The executor's side of all workflows of one actor object. */
 export class Flows implements Extension {
   readonly updates: Updates
   readonly retry: RetryPolicy
@@ -69,12 +69,12 @@ export class Flows implements Extension {
     return ++this.#numbers
   }
 
-  /** Each update has kept the unknown fields of the state itself, so the draft that stores updates must not do it again. */
+  /** Each update has already preserved the state's unknown fields, so the draft that stores updates must not do so again. */
   draftFor({ closure, base }: Invocation): Draft | undefined {
     return closure === STORE_UPDATES ? new Draft(base.copy) : undefined
   }
 
-  /** An unknown closure does nothing. */
+  /** Runs the function with the number `closure`, if there is one. Without a number, runs the workflow's method. */
   call({ method, closure }: Invocation, args: readonly unknown[]): unknown {
     if (closure !== undefined) return this.closures.get(closure)?.(...(args as never[]))
     const [id, own] = args as [string, Uint8Array]
@@ -93,7 +93,7 @@ class Flow {
   readonly #flows: Flows
   readonly #scope: CallScope
   readonly #copies = new FrozenCopies()
-  /** The numbers of the names so far. */
+  /** The closure number of each name that this run has asked for. */
   readonly #names = new Map<string, number>()
   #batch: number | undefined
 
@@ -106,8 +106,8 @@ class Flow {
   }
 
   /**
-   * Runs the method in its scope. That stays open for its other branches, and keeps their functions, until its signal is
-   * aborted. So this settles only if the method fails.
+   * Runs the workflow's method. After the method has returned, its scope must stay open for the branches that still run, until
+   * the host aborts the scope's signal. So the promise settles only if the method throws.
    */
   async run(id: string, args: Uint8Array, method: (...args: unknown[]) => unknown): Promise<never> {
     let error: ErrorFrame | undefined
@@ -197,7 +197,7 @@ class Flow {
     return result
   }
 
-  /** Undefined if the code gets no further. */
+  /** Asks the host for the outcome of a name. Undefined if the run is over or the request is wrong: the code must then hang. */
   #ask(name: string, check: Check): { closure: number; outcome: Promise<Uint8Array> } | undefined {
     const checked = this.#checked(name, () => {
       checkName(name, this.#names)
@@ -210,12 +210,12 @@ class Flow {
     this.#names.set(name, closure)
     this.#flows.closures.set(closure, work)
     const outcome = this.#tell({ name, closure, site: this.#site(), ...options })
-    // The host may still ask what a wait has looked at [only-awaited-waits-take].
+    // Keep the condition of an `until`: the host may run it again to see what it reads [only-awaited-waits-take].
     if (options.kind === 'until') return { closure, outcome }
     return { closure, outcome: outcome.finally(() => this.#flows.closures.delete(closure)) }
   }
 
-  /** Undefined if the run is over, or the check throws, which fails the workflow [bug-is-no-outcome]. */
+  /** Runs `check`. Undefined if the run is over, or if `check` throws, which fails the workflow [bug-is-no-outcome]. */
   #checked<Result>(name: string, check: () => Result): Result | undefined {
     const [scope, current] = [this.#scope, currentScope()]
     const inside = flowOf(current?.owner === scope.owner ? current : scope)
@@ -228,7 +228,7 @@ class Flow {
   }
 
   #site(): Site {
-    // This microtask comes before any code that awaits the name, or a race with it.
+    // The batch ends in a microtask, which runs before any code that awaits this name can resume.
     if (this.#batch === undefined) void Promise.resolve().then(() => (this.#batch = undefined))
     this.#batch ??= this.#flows.nextNumber()
     const running = runningBranch.getStore()
@@ -298,7 +298,7 @@ function unambiguous(name: string, look: () => unknown): () => unknown {
   }
 }
 
-/** A turn that waited would keep the actor from its calls. */
+/** Wraps `work` so that it throws if it is asynchronous. A turn that awaited anything would block the actor's calls. */
 function atOnce(name: string, work: () => unknown): () => unknown {
   if (types.isAsyncFunction(functionOf(name, work)))
     throw new StateError(
@@ -334,8 +334,11 @@ function checkPlace(name: string, flow: FlowScope | undefined): void {
     )
 }
 
+const isName = (name: unknown): boolean =>
+  typeof name === 'string' && name !== '' && name.length <= MAX_NAME_LENGTH && name.isWellFormed()
+
 function checkName(name: string, used: ReadonlyMap<string, unknown>): void {
-  if (typeof name !== 'string' || name === '' || name.length > MAX_NAME_LENGTH || !name.isWellFormed())
+  if (!isName(name))
     throw new BadInputError(
       `${inspect(name, { maxStringLength: 40 })} can't be a name in a workflow. Begin with a text of 1 to ${MAX_NAME_LENGTH} characters: flow.step('pay', () => …)`,
     )
@@ -359,7 +362,26 @@ function stepOptions(name: string, options: StepOptions, usual: RetryPolicy): Na
   }
 }
 
-/** A time in the past is no mistake: `sleep(name, at - Date.now())` gives one in later runs. */
+/** Checks the option `limit` of a step, and returns a copy. Throws BadInputError. */
+function limitOf(step: string, limit: StepLimit | undefined): StepLimit | undefined {
+  if (limit === undefined) return undefined
+  const wrong = (wanted: string): Error =>
+    new BadInputError(
+      `the limit of "${step}" is ${inspect(limit)}: give ${wanted}, as in { name: 'mail', concurrency: 10, perSecond: 50 }`,
+    )
+  if (typeof limit !== 'object' || limit === null) throw wrong('an object')
+  checkNames(limit, { name: true, concurrency: true, perSecond: true }, 'options.limit')
+  const { name, concurrency, perSecond } = limit
+  if (!isName(name)) throw wrong(`a name of 1 to ${MAX_NAME_LENGTH} characters`)
+  if (concurrency === undefined && perSecond === undefined) throw wrong('concurrency, perSecond or both')
+  if (concurrency !== undefined && !(Number.isInteger(concurrency) && concurrency > 0))
+    throw wrong('a whole number above 0 for concurrency')
+  if (perSecond !== undefined && !(Number.isFinite(perSecond) && perSecond > 0))
+    throw wrong('a number above 0 for perSecond')
+  return { name, concurrency, perSecond }
+}
+
+/** A negative duration counts as 0, because `sleep(name, at - Date.now())` gives one in a replay. */
 function durationOf(name: string, ms: number): number {
   if (typeof ms === 'number' && ms <= MAX_AHEAD_MS) return Math.max(0, ms)
   throw new BadInputError(`"${name}" can't wait for ${inspect(ms)}: give milliseconds, at most ten years`)

@@ -20,7 +20,7 @@ const copies = new WeakSet<object>()
 
 /** The arguments and results of one run. */
 export class FrozenCopies {
-  /** JavaScript cannot freeze binary data, so it is compared with what it was. */
+  /** JavaScript cannot freeze binary data, so each typed array is kept with a copy of its bytes for `checkBinaries`. */
   readonly #binaries = new Map<ArrayBufferView, Uint8Array>()
 
   add<Value>(value: Value): Value {
@@ -29,7 +29,7 @@ export class FrozenCopies {
     return value
   }
 
-  /** Throws StateError. Data that was transferred to another thread is empty, and has not been changed. */
+  /** Throws StateError if a typed array was changed. One that is empty was only transferred to another thread. */
   checkBinaries(): void {
     for (const [binary, was] of this.#binaries)
       if (binary.byteLength > 0 && Buffer.compare(bytesOf(binary), was) !== 0)
@@ -57,7 +57,7 @@ export function storing<Result>(
   return result
 }
 
-/** Returns all the objects that it has reached. */
+/** Freezes the values deeply, and returns every object that was frozen. */
 function freeze(values: readonly unknown[]): ReadonlySet<object> {
   const all = new Set(values.filter(isData))
   for (const value of all) {
@@ -72,7 +72,7 @@ function freeze(values: readonly unknown[]): ReadonlySet<object> {
   return all
 }
 
-/** The code's own containers stay the objects that they are, because it may go on to fill them. */
+/** Replaces frozen copies in `value` by mutable ones. The code's own containers keep their identity: it may still fill them. */
 function thawed(value: unknown, seen = new Set<object>()): unknown {
   if (!isData(value) || seen.has(value)) return value
   if (copies.has(value)) return snapshot(value)
@@ -86,7 +86,7 @@ function thawed(value: unknown, seen = new Set<object>()): unknown {
 
 const CONTAINERS: ReadonlySet<unknown> = new Set([Object, Array, Map, Set, undefined])
 
-/** Views of the state end with their call, and instances of other classes cannot be stored. */
+/** False for views of the state, which end with their call, and for instances of classes, which cannot be stored. */
 const isData = (value: unknown): value is object =>
   isObject(value) &&
   partOf(value) === undefined &&
@@ -109,7 +109,7 @@ function refuseChange(): never {
 /** The engine's errors for a write to a frozen object have no code. */
 const REFUSED_WRITE = /^Cannot (assign to read only|add|define|redefine|delete) property /
 
-/** Makes such an error a mistake with advice, so that a step does not repeat its work because of it [bug-is-no-outcome]. */
+/** Turns a `REFUSED_WRITE` into a mistake with advice. An ordinary error would get the step retried [bug-is-no-outcome]. */
 export const explainFrozen = (error: unknown): unknown =>
   isError(error) && nameOf(error) === 'TypeError' && REFUSED_WRITE.test(textIn(error, 'message'))
     ? Object.assign(changedCopy(error.message), { cause: error })

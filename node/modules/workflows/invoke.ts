@@ -24,7 +24,7 @@ export interface Change {
   readonly taskQueue: readonly TaskQueueChange[]
 }
 
-/** What is blamed if code of that workflow ends its host. */
+/** The work that a poison check blames if the code of this workflow crashes its host. */
 export const blamedFor = ({ method, id }: WorkflowHead) => ({ method, args: encode(id) })
 
 /** Runs code of a workflow. Rejects if the executor is lost. */
@@ -45,8 +45,8 @@ export async function invoke(
   return running
 }
 
-/** A function whose change a guard refuses counts as having thrown. Call `endClaim` after the record, or instead of it. */
-export async function checked(
+/** Runs the guards on the change in `outcome`; a refusal becomes its error. Call `endClaim` after committing or dropping it. */
+export async function runGuards(
   parts: CompanionParts,
   work: Omit<Origin, 'actor'>,
   outcome: Outcome,
@@ -71,8 +71,8 @@ export async function checked(
 }
 
 /**
- * Registers a workflow that may have crashed the last host. A workflow has no caller to count its lost hosts, so it is a suspect
- * after an interrupted step, or a crash of its shard. A quarantined workflow waits here while it is wanted.
+ * Begins a poison check if the workflow may have crashed the last host. No caller counts the lost hosts of a workflow, so it is a
+ * suspect after an interrupted step or a crash of its shard. During a quarantine, this waits as long as `isWanted`.
  */
 export async function beginPoisonCheck(
   { entry, services: { poisonChecks, clock, warn } }: CompanionParts,

@@ -1,14 +1,13 @@
-// The actor that grants the slots of step limits. It keeps only counts per host; the steps wait there
-// (slots.ts).
+// The actor that grants the slots of step limits. It keeps only counts for each host; the steps wait at their hosts (slots.ts).
 //
-// - [slots-never-leak] A slot belongs to a boot, and is free once the registry has that as dead. Each report replaces
-//   the last one. So neither a crash nor a lost answer leaks a slot.
+// - [slots-never-leak] A slot belongs to a boot, and is free once the registry says that the boot is dead. Each report of a host
+//   replaces its last one. So neither a crash nor a lost answer leaks a slot.
 // - [rate-counts-from-grant] A start counts from its grant until a whole period after its host has reported it. So
 //   delays in between cannot bring too many starts into one period.
 // - [slots-dealt-fairly] Free slots are dealt out among the hosts that wait, beginning with the one that has waited
 //   longest.
-// - [freed-slot-is-announced] A host that has a share of the free slots gets a hint. For those that only time frees, the
-//   last host that has reported asks again. If it waits no more, all others get a hint.
+// - [freed-slot-is-announced] A host that has a share of the free slots gets a hint. If only time can free a slot, the host that
+//   has reported last sets a timer. If that host has no waiting steps left, all other hosts get a hint.
 
 import { flag, text } from '../../../checkpoint/shapes.ts'
 import type { BootId } from '../../../mesh/ids.ts'
@@ -21,11 +20,11 @@ import type { Clock } from '../../ports/ports.ts'
 
 /** The steps of one host under one limit. */
 export interface LimitUse {
-  /** Counted only as far as one grant could serve them, plus one. */
+  /** Steps without a slot. A host reports at most one more than a single grant could serve. */
   readonly waiting: number
-  /** Those that have a slot… */
+  /** Steps that have a slot. */
   readonly holding: number
-  /** …and those of them whose functions have not begun. */
+  /** The steps among `holding` whose functions have not begun. */
   readonly starting: number
 }
 
@@ -40,17 +39,17 @@ export type ReportUse = (limit: StepLimit, host: BootId, use: LimitUse) => Promi
 
 /** The limiter's hint to a host that it should report again. It names the limit by its digest. */
 export const SLOT = requestType('slot', text(64), flag)
-/** Nothing depends on its answer. */
+/** The time-out of a hint, whose answer nobody needs. */
 export const HINT_MS = 1000
 
-/** Each new account looks at this many others, so unused ones go faster than they come. */
+/** Each new account checks this many old ones for removal, so unused accounts go faster than new ones come. */
 const SWEPT = 2
 const UNUSED: LimitUse = { waiting: 0, holding: 0, starting: 0 }
 
 interface Account {
-  /** The one that was served last comes last. */
+  /** In the order in which the hosts last got slots, so the host that has waited longest comes first. */
   readonly hosts: Map<BootId, LimitUse>
-  /** The oldest first. Each counts until that time of the wall clock. */
+  /** Recent starts of steps, the oldest first. Each counts against the rate until `until`, on the wall clock. */
   readonly starts: { until: number; readonly count: number }[]
 }
 
@@ -62,7 +61,7 @@ function rateOf({ perSecond = Infinity }: StepLimit): { readonly most: number; r
 
 const sum = (numbers: Iterable<number>): number => [...numbers].reduce((a, b) => a + b, 0)
 
-/** [slots-dealt-fairly] */
+/** How many of the `free` slots `host` gets if they are dealt out one at a time to all waiting hosts [slots-dealt-fairly]. */
 function shareOf(host: BootId, { hosts }: Account, free: number): number {
   const wanted = [...hosts].map(([boot, { waiting }]) => ({ boot, waiting }))
   const own = hosts.get(host)?.waiting ?? 0
@@ -72,7 +71,7 @@ function shareOf(host: BootId, { hosts }: Account, free: number): number {
   return own
 }
 
-/** Writes nothing if nothing changes. */
+/** Stores the report of `host`. An unchanged report leaves the state alone, so that it costs no record. */
 function note({ hosts, starts }: Account, host: BootId, use: LimitUse, until: number): void {
   const { waiting, holding, starting } = hosts.get(host) ?? UNUSED
   if (starting > use.starting) starts.push({ until, count: starting - use.starting }) // [rate-counts-from-grant]
@@ -99,7 +98,7 @@ export const limiterOn = (
       const { hosts, starts } = account
       note(account, host, use, until)
       for (const gone of [...hosts.keys()].filter(isGone)) note(account, gone, UNUSED, until) // [slots-never-leak]
-      // The clock was set back, or the rate was raised.
+      // No start may count for longer than a period, even if the clock was set back or the rate was raised.
       for (const start of starts) if (start.until > until) start.until = until
       while (starts.length > 0 && starts[0]!.until <= now) starts.shift()
 
@@ -108,7 +107,7 @@ export const limiterOn = (
       const toStart = most - sum(starts.map(({ count }) => count)) - sum(uses.map(({ starting }) => starting))
       const slots = shareOf(host, account, Math.min(toRun, toStart))
       if (slots > 0) {
-        hosts.delete(host) // [slots-dealt-fairly]
+        hosts.delete(host) // moves the host to the end of the line [slots-dealt-fairly]
         hosts.set(host, {
           waiting: use.waiting - slots,
           holding: use.holding + slots,
@@ -124,7 +123,7 @@ export const limiterOn = (
       return { slots, fullForMs: toStart > slots ? 0 : (starts[0]?.until ?? until) - now }
     }
 
-    /** An app may have a name for each customer, so a new account removes some that are not in use. */
+    /** Finds or makes an account. An app may have a limit for each customer, so each new account removes some unused ones. */
     #accountOf(name: string, now: number): Account {
       const { accounts } = this.state
       if (!accounts.has(name)) {

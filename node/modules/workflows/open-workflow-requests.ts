@@ -34,7 +34,7 @@ export const comparePlaces = (a: ListPlace, b: ListPlace): number =>
 export const oldestOf = (all: readonly OpenWorkflow[], limit: number): OpenWorkflow[] =>
   all.toSorted((a, b) => comparePlaces(placeInList(a), placeInList(b))).slice(0, limit)
 
-/** Adds to the sum for that method. */
+/** Adds `more` to the entry of `sums` for the same type and method. */
 export function addCount(sums: Map<string, WorkflowCount>, more: WorkflowCount): void {
   const key = `${more.type}.${more.method}`
   const { open = 0, retrying = 0, oldestAt = more.oldestAt } = sums.get(key) ?? {}
@@ -56,7 +56,7 @@ export interface WorkflowsWanted {
 export interface HostedWorkflows {
   readonly counts: readonly WorkflowCount[]
   readonly workflows: readonly OpenWorkflow[]
-  /** Why some may be missing; empty if none is. */
+  /** Why workflows may be missing from this answer. Empty if it is complete. */
   readonly doubt: string
 }
 

@@ -1,5 +1,5 @@
-// Starts each actor once that a former owner passivated with waiting workflows. This peer may run newer code, in which
-// their waits end or their replay fails, and only running them shows that. Progress is not stored: the next owner finds the
+// Starts, once, each actor that a former owner has passivated with waiting workflows. This peer may run newer code, in which the
+// waits end or the replay fails, and only running the workflows shows that. Progress is not stored: the next owner finds the
 // remaining actors in the same way.
 
 import { NEVER } from '../../../checkpoint/records/records.ts'
@@ -11,12 +11,12 @@ import { sleep, within } from '../../ports/timing.ts'
 
 /** Twenty starts a second go unnoticed beside calls, and reach 70,000 actors in an hour. */
 const PAUSE_MS = 50
-/** A start that takes longer holds up no others. */
+/** How long the next visit waits for an actor that is slow to start. */
 const PATIENCE_MS = 1000
 const RETRY_MS = 5000
 const PAGE = 64
 
-/** A piece of the work. If it rejects, it is tried again after the others. */
+/** Starts one actor, or reads one page of a segment's actors. A visit that rejects is queued again after `RETRY_MS`. */
 type Visit = () => Promise<void>
 
 const needsRevisit = ({ newest, shard }: Pick<Resident, 'newest' | 'shard'>): boolean =>
@@ -24,7 +24,7 @@ const needsRevisit = ({ newest, shard }: Pick<Resident, 'newest' | 'shard'>): bo
 
 export class Revisits {
   readonly #init: HostParts
-  /** In their order. The first one is under way. */
+  /** The queue of visits. The first one is running. */
   readonly #visits = new Set<Visit>()
   #isRunning = false
   #stopped = false
@@ -37,7 +37,7 @@ export class Revisits {
     return this.#isRunning
   }
 
-  /** For an actor that was copied or converted, whose new record no longer shows that it came from a former owner. */
+  /** For an actor that is copied or converted, whose new record would no longer show that it came from a former owner. */
   addActor(name: Pick<Resident, 'key' | 'newest' | 'shard'>): void {
     if (needsRevisit(name)) this.#add(() => this.#start(name.key, () => true))
   }
@@ -50,7 +50,7 @@ export class Revisits {
     })
   }
 
-  /** The visits wait while the mesh is paused. */
+  /** Works through the queue, unless the mesh is paused. */
   resume(): void {
     if (!this.#isRunning) void this.#run()
   }

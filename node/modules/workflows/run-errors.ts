@@ -9,9 +9,9 @@ export const interrupted = (name: string, isLast: boolean): Error =>
     `the actor lost or left its host during the step "${name}", which may have had its effect${isLast ? ". Ask the service, or allow more attempts and give it the step's key" : ''}`,
   )
 
-export const tooManyNames = (isLate: boolean): Error =>
+export const tooManyNames = (isAfterCancellation: boolean): Error =>
   new TaskQueueFullError(
-    isLate
+    isAfterCancellation
       ? `a cancelled workflow has gone on for ${MAX_NAMES} names. Leave its loop when an error has the code WORKFLOW_CANCELLED`
       : `a workflow has ${MAX_NAMES} names, which is its limit. End a long loop with a turn that starts its successor: await flow.turn('next', () => this.workflows.start(flow.id, this._method, …))`,
   )

@@ -22,10 +22,9 @@
 // the code the stored outcomes (`#replay`), settles one name (`#endNames`), lets the code reach its next ones, and notes
 // that they begin (`#begin`). The function of a step runs between the turns (attempt.ts), so it holds up no call.
 //
-// - [outcome-is-final] A name that has an outcome never runs again. Later runs get the outcomes in the order in which
-//   they came about.
-// - [attempt-after-commit] An attempt begins when its record is acknowledged. So all earlier outcomes are durable, this
-//   host was not replaced before, and the next one knows of the attempt.
+// - [outcome-is-final] A name that has an outcome never runs again. Later runs get the outcomes in their original order.
+// - [attempt-after-commit] An attempt begins only when its record is acknowledged. So all earlier outcomes are durable, this host
+//   had not been replaced by then, and the next host knows of the attempt.
 // - [turn-is-atomic] A turn's change, its outcome, and the end of the workflow that follows from it, are one record.
 // - [interrupted-step-keeps-number] An interrupted attempt passes its task number to the next, whose calls are thus
 //   deduplicated. After a throw the number is new, because the step may have undone its calls (ADR 0051).
@@ -33,7 +32,7 @@
 //   attempts have ended. It never replaces a result.
 // - [crash-uses-no-attempt] An attempt that was lost with its host or its thread does not count against the step's limit.
 //   A step that causes such losses is quarantined (`beginPoisonCheck`).
-// - [bug-is-no-outcome] A mistake in the program is no outcome. The workflow fails, and its code gets no further.
+// - [bug-is-no-outcome] A mistake in the program is no outcome that the code could catch. It fails the workflow.
 // - [compensation-waits] A name that follows an error may compensate concurrent steps, so it waits for them.
 // - [changed-code-must-fit] Code that does not fit the stored names begins no new one (fit.ts).
 // - [race-ends-losers] The first branch of a race that ends is stored as its winner, which cancels the others. The code
@@ -62,7 +61,7 @@ import { Attempt, type Ending, isMistake, seedOfName } from './attempt.ts'
 import { Branches, type FlowBranch, type Fork } from './branches.ts'
 import { Fit, UNDEFINED, workflowFor } from './fit.ts'
 import { type BranchId, type FlowRequest, FlowScope, type NameRequest } from './flow-requests.ts'
-import { beginPoisonCheck, blamedFor, type Change, checked, invoke, NOTED } from './invoke.ts'
+import { beginPoisonCheck, blamedFor, type Change, invoke, NOTED, runGuards } from './invoke.ts'
 import {
   cannotLose,
   foreignPromise,
@@ -88,20 +87,20 @@ const NO_ARGUMENTS = encode([])
 interface Open extends PromiseWithResolvers<Uint8Array> {
   readonly request: NameRequest
   readonly branch: FlowBranch
-  /** Only a race has one. */
+  /** Set only for a race. */
   fork?: Fork
-  /** The last `until` on the code's way here, if other names have been open beside that way ever since. */
+  /** The last `until` before this name, if other names have been open ever since, so that it may have lost a `Promise.race`. */
   wait: NameRequest | undefined
-  /** If the code has asked for it in answer to an error: the steps that were open then [compensation-waits]. */
-  readonly after: readonly Open[] | undefined
-  /** The code has asked for it although it had got the cancellation. */
-  readonly isLate: boolean
+  /** Set if the code asked for this name while handling an error: the steps that were open then [compensation-waits]. */
+  readonly stepsAtError: readonly Open[] | undefined
+  /** The code asked for this name after it had already seen its branch's cancellation. */
+  readonly isAfterCancellation: boolean
   attempt?: Attempt | undefined
   lastAttempt?: Attempt | undefined
-  /** Its claim under a limit, until an attempt takes that over. */
+  /** The step's claim on a slot of its limit, until an attempt takes the claim over. */
   slot?: Slot | undefined
-  /** An `until` has found nothing in the current state. */
-  hasLooked?: boolean
+  /** The condition of this `until` has found nothing in the current state, so it need not run until the state changes. */
+  foundNothing?: boolean
 }
 
 export class WorkflowRun {
@@ -113,37 +112,37 @@ export class WorkflowRun {
   readonly #mayBeginSteps: () => boolean
   readonly #updated: () => void
   readonly #fit: Fit
-  /** The claims of an earlier run, until the first turn has given them to their steps. */
+  /** The slots that an earlier run has claimed. The first turn gives them to their steps, and frees the rest. */
   #inherited: readonly Slot[]
   #isUnfit = false
   readonly #open = new Set<Open>()
-  /** Attempts that have failed while their functions went on. */
+  /** Attempts that have failed, as by a time-out, while their functions were still running. */
   #overdue: readonly Attempt[] = []
-  /** While the code handles an error: the open steps. */
-  #besideError: readonly Open[] | undefined
+  /** Set while the code handles the error of a name: the steps that were open when it got that error. */
+  #stepsAtError: readonly Open[] | undefined
   #hasThrown = false
   readonly #branches = new Branches()
   /** The name whose outcome the code has got last. */
   #last: Open | undefined
-  /** From the start, and from each outcome, until the code waits again [only-names-are-awaited]. */
-  #mayCodeRun = true
-  /** Late steps and turns that were cancelled, and do not say whether they should be, by the messages of their errors. */
+  /** From the start, and from each outcome, until the code waits. A request at another time breaks [only-names-are-awaited]. */
+  #mayRequest = true
+  /** Steps and turns without the option `cancellable` that an earlier cancellation has skipped, by their errors' messages. */
   readonly #skipped = new Map<string, Open>()
   /** Cancelled when this run is over. */
-  readonly #life = new Cancellation()
+  readonly #lifetime = new Cancellation()
   #head: WorkflowHead
   #ticks: number
   /** The number of stored and requested names. */
   #names: number
   readonly #asked = new Set<string>()
-  /** How its method has ended, or the mistake that has stopped it. */
+  /** How the workflow's method has ended, or the mistake that has stopped it. */
   #ending: Ending | undefined
   #phase: 'starting' | 'held' | 'waiting' | 'queued' | 'in turn' = 'starting'
-  /** Something has happened during the current turn. */
+  /** `wake` was called during the current turn, so another turn has to follow. */
   #isWoken = false
   #turns = 0
   #endPoisonCheck: ((isLost: boolean) => void) | undefined
-  /** The steps whose last attempt was lost with an earlier object. Each may be poison, until an attempt of it ends. */
+  /** The steps whose last attempt was lost with an earlier object. Each may have caused that, until one of its attempts ends. */
   readonly #suspects = new Set<string>()
   // The record that the current turn is making.
   readonly #changedSteps = new Map<string, StepEntry>()
@@ -170,33 +169,33 @@ export class WorkflowRun {
     this.#ticks = Math.max(0, ...[...steps.values()].map(({ tick, end }) => end?.tick ?? tick))
   }
 
-  /** It only waits for times, states or slots, and its records say so [due-time-from-tasks]. So its actor may leave memory. */
+  /** Whether the run only waits, and its records say for what [due-time-from-tasks]. Then the actor may leave memory. */
   get isQuiet(): boolean {
-    // Only an open step makes the next owner start the actor.
+    // A held workflow without an open step has no due time, so the next owner would never start the actor.
     if (this.isHeld) return this.#steps.values().some(({ end }) => end === undefined)
     if (this.#wanted().some((open) => this.#stored(open) === undefined)) return false
     return this.#phase === 'waiting' && this.#open.size > 0 && this.attempts.size === 0
   }
 
-  /** [undeclared-work-waits] */
+  /** This class cannot convert the workflow's stored data, so the workflow waits for another release [undeclared-work-waits]. */
   get isHeld(): boolean {
     return this.#phase === 'held'
   }
 
-  /** Abandoned attempts that a compensation waits for. The next host would not know of them [compensation-waits]. */
+  /** Overdue attempts for which a compensation waits. They delay a move: the next host would not wait [compensation-waits]. */
   get awaited(): readonly Attempt[] {
-    const undoes = this.#open.values().some((open) => open.after && isShielded(open))
-    return undoes ? this.#overdue.filter(({ isAtWork }) => isAtWork) : []
+    const undoes = this.#open.values().some((open) => open.stepsAtError && isShielded(open))
+    return undoes ? this.#overdue.filter(({ isExecuting }) => isExecuting) : []
   }
 
-  /** Gives up its claims, so that they keep their positions when this run stops. */
+  /** Hands over the claims on slots, which thus keep their positions in the queues when this run stops. */
   takeSlots(): readonly Slot[] {
     const slots = [...this.#open].flatMap(({ slot }) => slot ?? [])
     for (const open of this.#open) open.slot = undefined
     return slots
   }
 
-  /** When it needs its next turn, if nothing else happens. */
+  /** When the run needs its next turn if nothing else wakes it, on the wall clock. */
   get dueAt(): number {
     if (this.#phase !== 'waiting' || !this.#mayBeginSteps()) return Infinity
     return Math.min(
@@ -206,7 +205,7 @@ export class WorkflowRun {
     )
   }
 
-  /** `isResumed`: an earlier object has run it. Rejects if the actor ends here. */
+  /** `isResumed`: an earlier object of the actor has run this workflow. Rejects if the actor stops at this host. */
   async start(isResumed: boolean): Promise<void> {
     const { entry, info, services } = this.#parts
     const { id, method } = this.#head
@@ -214,7 +213,7 @@ export class WorkflowRun {
     while (!this.#isOver && services.elsewhere.moveFor(entry, info, method))
       await sleep(services.clock, MOVE_PAUSE_MS)
     for (const { name, isRunning } of this.#steps.values()) if (isRunning) this.#suspects.add(name)
-    // Also waits if it is new, so that the record that has started it is complete.
+    // Await even for a new workflow, so that the commit which has started it finishes before its code runs.
     this.#endPoisonCheck = await (isResumed
       ? beginPoisonCheck(
           this.#parts,
@@ -231,20 +230,20 @@ export class WorkflowRun {
     } catch (error) {
       return this.#unfit(error)
     }
-    this.wake() // also if the code asks for nothing
+    this.wake() // The first turn has to run even if the code asks for no name.
     const outcome = await invoke(
       this.#parts,
       { kind: 'stateless', method, blamed: blamedFor(this.#head), args: encode([id, this.#head.args]) },
       {
-        cancellation: this.#life,
-        supervisor: new FlowScope('workflow', (request) => this.#hear(request)),
+        cancellation: this.#lifetime,
+        supervisor: new FlowScope('workflow', (request) => this.#handleRequest(request)),
       },
     )
     this.#ending ??= outcome
     this.wake()
   }
 
-  /** Stores the arguments and all results in the version of the class, before the code adds any [work-knows-its-version]. */
+  /** Converts the stored arguments and results to the class's version, before the code adds more [work-knows-its-version]. */
   #convert(): Promise<void> {
     const { entry, info, services, takeTurn, commit } = this.#parts
     const convert = () => workflowFor(info, this.#head, this.#steps.values(), services.makeRef)
@@ -268,12 +267,12 @@ export class WorkflowRun {
     return new Promise((resolve) => takeTurn(() => store().then(resolve)))
   }
 
-  /** Compares by identity, because a restore brings a workflow back with the same key but other steps. */
+  /** Whether this run belongs to that entry. Compares `steps`, because a restore brings back the same key with other steps. */
   isOf({ head, steps }: WorkflowEntry): boolean {
     return steps === this.#steps && head.needsDryRun === this.#head.needsDryRun
   }
 
-  /** Its entry in the task queue may have changed. */
+  /** Takes the workflow's newest head from the task queue, and wakes the run if the workflow was cancelled. */
   follow(head: WorkflowHead): void {
     if (head.isCancelled !== this.#head.isCancelled) this.wake()
     this.#head = head
@@ -281,14 +280,14 @@ export class WorkflowRun {
 
   stateChanged(): void {
     for (const open of this.#open) {
-      if (open.hasLooked) this.wake()
-      open.hasLooked = false
+      if (open.foundNothing) this.wake()
+      open.foundNothing = false
     }
   }
 
-  /** Its promises never settle, so none of its `catch` and `finally` blocks run. */
+  /** Abandons the run. The promises that its code awaits never settle, so no `catch` or `finally` block runs. */
   stop(isLost = false): void {
-    this.#life.cancel()
+    this.#lifetime.cancel()
     for (const attempt of [...this.attempts, ...this.#overdue]) attempt.abort()
     this.attempts.clear()
     for (const { slot } of this.#open) slot?.free()
@@ -319,7 +318,7 @@ export class WorkflowRun {
   }
 
   get #isOver(): boolean {
-    return this.#life.isCancelled
+    return this.#lifetime.isCancelled
   }
 
   get #hasFailed(): boolean {
@@ -328,18 +327,18 @@ export class WorkflowRun {
   }
 
   get hasOverdue(): boolean {
-    return this.#overdue.some(({ isAtWork }) => isAtWork)
+    return this.#overdue.some(({ isExecuting }) => isExecuting)
   }
 
   get #now(): number {
     return this.#parts.services.clock.wall()
   }
 
-  #hear(request: FlowRequest): Promise<Uint8Array> {
+  #handleRequest(request: FlowRequest): Promise<Uint8Array> {
     this.wake()
     if (request.kind === 'mistake') this.#mistake(request.error)
-    if (!this.#mayCodeRun) this.#awaitsForeign()
-    if ('name' in request) return this.#hearName(request)
+    if (!this.#mayRequest) this.#refuseForeignPromise()
+    if ('name' in request) return this.#openName(request)
     if (request.kind === 'all') {
       const parent = this.#branches.at(request.site.branch)
       parent.enter(request.fork, request.site)
@@ -358,21 +357,22 @@ export class WorkflowRun {
     return NOTED
   }
 
-  #hearName(request: NameRequest): Promise<Uint8Array> {
+  #openName(request: NameRequest): Promise<Uint8Array> {
     const branch = this.#branches.at(request.site.branch)
     const open: Open = {
       request,
       branch,
       wait: this.#last?.wait,
-      after: this.#besideError,
-      isLate: this.#cancelledWith(branch)?.hasGotCancellation === true,
+      stepsAtError: this.#stepsAtError,
+      isAfterCancellation: this.#cancelledWith(branch)?.hasGotCancellation === true,
       ...Promise.withResolvers(),
     }
     branch.enter(request.closure, request.site)
     this.#asked.add(request.name)
     this.#fit.asked(request, this.#stored(open))
     const kind = this.#stored(open)?.kind
-    if (kind === undefined && ++this.#names > MAX_NAMES) this.#mistake(toFrame(tooManyNames(open.isLate)))
+    if (kind === undefined && ++this.#names > MAX_NAMES)
+      this.#mistake(toFrame(tooManyNames(open.isAfterCancellation)))
     else if (kind !== undefined && kind !== request.kind) this.#unfit(otherKind(request, kind))
     else if (this.#cannotLose(open)) this.#mistake(toFrame(cannotLose(request.name)))
     else if (!this.#isOver) this.#open.add(open)
@@ -381,7 +381,7 @@ export class WorkflowRun {
     return open.promise
   }
 
-  /** A wait with which a branch of a race begins undoes nothing. Without a cancellation, the race would wait for it. */
+  /** Whether a branch of a race begins with an uncancellable wait. Such a wait undoes nothing, and would hold up its race. */
   #cannotLose({ request: { kind, cancellable, site }, branch }: Open): boolean {
     if (cancellable !== false || (kind !== 'until' && kind !== 'sleep')) return false
     return this.#raceOf(branch)?.request.site.batch === site.batch
@@ -416,35 +416,35 @@ export class WorkflowRun {
     if (race === undefined) return branch.join(error !== undefined)
     if (this.#stored(race)?.end === undefined) {
       const how = error === undefined ? 'done' : error.code === 'WORKFLOW_CANCELLED' ? 'cancelled' : 'failed'
-      this.#end(race, how, encode(id.key)) // [race-ends-losers]
+      this.#end(race, how, encode(id.key)) // the first branch to end wins [race-ends-losers]
     }
     if (!branch.hasLost) race.wait = this.#last?.wait
     const undoing = branch.hasLost && error && this.#skipped.get(error.message)
     if (!undoing) return
-    this.#put(undoing, { end: undefined }) // Corrected code may declare that it has to run.
+    this.#put(undoing, { end: undefined }) // Forget the cancellation, so that corrected code can run this name.
     this.#mistake(toFrame(skipped(undoing.request.name)))
   }
 
-  /** [only-names-are-awaited] */
-  #awaitsForeign(): void {
+  /** The code awaits something that is no name, such as a timer, which no replay could repeat [only-names-are-awaited]. */
+  #refuseForeignPromise(): void {
     this.#mistake(toFrame(foreignPromise(this.#last?.request.name)))
   }
 
-  /** [bug-is-no-outcome] */
+  /** Fails the workflow for a bug in its code, unless it has failed already [bug-is-no-outcome]. */
   #mistake(error: ErrorFrame): void {
     if (!this.#hasFailed) this.#ending = { error, isMistake: true }
     this.wake()
   }
 
-  /** [changed-code-must-fit] */
+  /** Fails the workflow because the code does not match the stored names [changed-code-must-fit]. */
   #unfit(error: unknown): void {
     this.#isUnfit ||= !this.#hasFailed
     this.#mistake(toFrame(error))
   }
 
   /**
-   * The open names that still count. Attempts that have begun get their outcomes in any case. Branches outlast a method that
-   * has not failed: it may have forgotten an `await`, or they undo their work. Only ordinary waits do not keep it open.
+   * The open names that still need an outcome. After a failure, those are only the steps with a running attempt. After the method
+   * has returned, its other branches may still be undoing their work, so only cancellable waits are dropped.
    */
   #wanted(): readonly Open[] {
     const all = [...this.#open].filter(({ fork }) => fork === undefined) // A race ends through its branches.
@@ -457,44 +457,45 @@ export class WorkflowRun {
 
   /** The wanted names that need not wait for others [compensation-waits]. */
   #ready(): readonly Open[] {
-    const isReaction = (open: Open): boolean => open.after !== undefined && this.#stored(open) === undefined
+    const isReaction = (open: Open): boolean =>
+      open.stepsAtError !== undefined && this.#stored(open) === undefined
     return this.#wanted().filter((open) => {
       if (!isReaction(open)) return true
-      // This may be one of many workers that goes on to its next job, so it does not wait for the later jobs of the others.
-      if (!isShielded(open)) return !open.after!.some((step) => this.#open.has(step))
+      // An ordinary name waits only for the steps that were open at the error. Otherwise other branches could starve it.
+      if (!isShielded(open)) return !open.stepsAtError!.some((step) => this.#open.has(step))
       return !this.hasOverdue && this.#stepsBeside(open).every(isReaction)
     })
   }
 
-  /** The open steps that a name may undo. The loser of a race undoes only its own. */
+  /** The open steps that this name may compensate: all of them, or in the loser of a race only those of that branch. */
   #stepsBeside({ branch }: Open): readonly Open[] {
     const around = (!this.#head.isCancelled && this.#cancelledWith(branch)) || this.#branches.method
     return [...this.#open].filter((open) => open.request.kind === 'step' && open.branch.isWithin(around))
   }
 
   async #turn(): Promise<void> {
-    // Let all branches reach their first names [outcome-is-final], [cancellation-keeps-results].
+    // Outcomes keep their order only if all branches have reached their names [outcome-is-final], [cancellation-keeps-results].
     if (this.#turns++ === 0) await this.#letCodeRun()
     if (this.#head.needsDryRun) return this.#dryRun()
     await this.#replay()
     await this.#endNames()
     if (this.#isOver) return
     const { id } = this.#head
-    // A turn that has replaced or cancelled its own workflow is recorded first.
+    // If a turn has replaced or cancelled its own workflow, commit that before the code goes on.
     if (this.#change?.taskQueue.some((change) => headIn(change)?.id === id)) return this.#commit([])
     await this.#replay()
     if (this.#isOver) return
-    if (this.#ending === undefined && this.#wanted().length === 0) this.#awaitsForeign()
+    if (this.#ending === undefined && this.#wanted().length === 0) this.#refuseForeignPromise()
     if (this.#ending !== undefined && this.#wanted().length === 0) return this.#finish(this.#ending) // [turn-is-atomic]
     const begun = this.#ready().filter((open) => this.#begin(open))
     this.#commit([])
     for (const open of begun) this.#attempt(open)
-    this.#freeUnusedPlaces()
+    this.#freeUnusedSlots()
   }
 
   /**
-   * Finds the errors that a retry may forget [retry-keeps-handled-errors]. If the code does not reach a stored name
-   * without the errors before it, they stay. No function of a name runs. The record ends this run, and begins a real one.
+   * Finds the errors that a retry may forget [retry-keeps-handled-errors]. It withholds them from the code, and keeps those
+   * without which the code misses a stored name. No step or turn runs. Its commit ends this run, and begins a real one.
    */
   async #dryRun(): Promise<void> {
     const steps = [...this.#steps.values()]
@@ -516,7 +517,7 @@ export class WorkflowRun {
     if (problem !== undefined && !this.#hasFailed) this.#unfit(problem)
   }
 
-  /** Gives the code all outcomes that it waits for, until it waits for something else [outcome-is-final]. */
+  /** Gives the code the stored outcomes of its open names, in their original order, until none is left [outcome-is-final]. */
   async #giveOutcomes(withheld?: ReadonlySet<StepEntry>): Promise<void> {
     const outcomeOf = (open: Open): StepEnd | undefined => {
       const stored = this.#stored(open)
@@ -529,14 +530,14 @@ export class WorkflowRun {
       if (end === undefined) break
       this.#open.delete(first)
       first.slot?.free()
-      if (this.#hasFailed) continue // [bug-is-no-outcome]
+      if (this.#hasFailed) continue // The code of a failed workflow must not go on [bug-is-no-outcome].
       this.#give(first, end)
       await this.#letCodeRun()
-      this.#besideError = undefined
+      this.#stepsAtError = undefined
     }
   }
 
-  /** [race-ends-losers]. The winner is over, unless new code has added a name to it. */
+  /** Whether a race still waits for its losers [race-ends-losers], or for a name that new code has added to its winner. */
   #waitsForBranches({ fork }: Open): boolean {
     if (fork === undefined) return false
     if (this.#open.values().some(({ branch }) => branch.hasLostIn(fork))) return true
@@ -549,7 +550,7 @@ export class WorkflowRun {
     if (branch.isSequential) open.wait = undefined
     branch.leave(request.closure)
     this.#last = open
-    if (how !== 'done') this.#besideError = this.#stepsBeside(open)
+    if (how !== 'done') this.#stepsAtError = this.#stepsBeside(open)
     this.#hasThrown ||= how === 'failed'
     if (how === 'done' || request.kind === 'race') return open.resolve(value)
     const error = errorFrame(decode(value))
@@ -558,12 +559,13 @@ export class WorkflowRun {
     if (!cancelled) return
     cancelled.hasGotCancellation = true
     const isWork = request.kind === 'step' || request.kind === 'turn'
-    if (open.isLate && isWork && request.cancellable === undefined) this.#skipped.set(error.message, open)
+    if (open.isAfterCancellation && isWork && request.cancellable === undefined)
+      this.#skipped.set(error.message, open)
   }
 
-  /** Resolves when all that the code asks for next is here. A worker answers in order, so an empty run shows that. */
+  /** Resolves when the code's next requests have arrived. A worker answers in order, so one empty call to it flushes them. */
   async #letCodeRun(): Promise<void> {
-    this.#mayCodeRun = true
+    this.#mayRequest = true
     await this.#parts.services.slicing.pause()
     if (this.#parts.info.isolation !== undefined && !this.#isOver)
       await invoke(
@@ -571,18 +573,18 @@ export class WorkflowRun {
         { kind: 'read', method: this.#head.method, closure: 0, args: NO_ARGUMENTS },
         {},
       )
-    this.#mayCodeRun = false
+    this.#mayRequest = false
   }
 
-  /** Ends the first name that can end now, or all those of a cancelled branch. */
+  /** Ends the first name that can end now, or all names of one cancelled branch. */
   async #endNames(): Promise<void> {
     const cancelled = this.#wanted().filter(
       (open) => this.#isCancelled(open) && this.#stored(open)?.end === undefined,
     )
     for (const { attempt, request } of cancelled) attempt?.cancel(this.#cancellationAt(request.name))
     const ended = [...this.#open].find(({ attempt }) => attempt?.ending !== undefined)
-    if (ended?.attempt?.hasUpdates) return this.wake() // Its updates must be stored before its outcome.
-    if (ended !== undefined) return this.#attempted(ended, ended.attempt!.ending!) // [cancellation-keeps-results]
+    if (ended?.attempt?.hasUpdates) return this.wake() // The attempt's updates must be stored before its outcome.
+    if (ended !== undefined) return this.#attemptEnded(ended, ended.attempt!.ending!) // [cancellation-keeps-results]
     for (const names of Map.groupBy(cancelled, ({ branch }) => this.#cancelledWith(branch)).values()) {
       if (names.some(({ attempt }) => attempt !== undefined)) continue
       for (const open of names) this.#end(open, 'cancelled', encode(this.#cancellationAt(open.request.name)))
@@ -594,7 +596,7 @@ export class WorkflowRun {
     for (const open of others) if (this.#isOver || (await this.#tryToEnd(open))) return
   }
 
-  /** [cancellation-keeps-results] */
+  /** Whether a cancellation of the workflow, or the loss of a race, reaches this name [cancellation-keeps-results]. */
   #isCancelled({ request, branch }: Open): boolean {
     return request.cancellable !== false && this.#cancelledWith(branch) !== undefined
   }
@@ -608,33 +610,33 @@ export class WorkflowRun {
     return toFrame(new WorkflowCancelledError(`${who} was cancelled at "${name}"`))
   }
 
-  /** False if the name goes on waiting. */
+  /** Runs a turn or an `until`, ends a wait that is due, or notes an interrupted step. False if the name goes on waiting. */
   async #tryToEnd(open: Open): Promise<boolean> {
     const { name, kind } = open.request
     const stored = this.#stored(open)
     const isDue = (stored?.dueAt ?? Infinity) <= this.#now
     if (open.request.kind === 'step') {
       if (open.attempt !== undefined || stored?.isRunning !== true) return false
-      this.#attempted(open, { error: toFrame(interrupted(name, open.request.retry.attempts === 1)) })
+      this.#attemptEnded(open, { error: toFrame(interrupted(name, open.request.retry.attempts === 1)) })
       return true
     }
-    if (kind !== 'sleep' && open.hasLooked !== true) {
+    if (kind !== 'sleep' && open.foundNothing !== true) {
       const ending = await this.#runInTurn(open)
       if (ending !== undefined) {
         this.#settle(open, ending)
         return true
       }
-      open.hasLooked = true
+      open.foundNothing = true
     }
     if (isDue) this.#end(open, 'done', UNDEFINED)
     return isDue
   }
 
-  /** Runs the function of a name like a method. Its change belongs to the current record. Undefined if an `until` finds nothing. */
+  /** Runs the function of a turn or an `until`, and keeps its change for `#commit`. Undefined if an `until` finds nothing. */
   async #runInTurn(open: Open): Promise<Ending | undefined> {
     const { name, closure, kind } = open.request
     const taskQueue = this.#parts.taskQueue.draft(undefined)
-    taskQueue.section(WorkflowsDraft).own = this.#head.key
+    taskQueue.section(WorkflowsDraft).runningKey = this.#head.key
     const at = this.#now
     const seed = () => seedOfName(this.#head.key, { name, at })
     taskQueue.runsFor(seed)
@@ -648,9 +650,14 @@ export class WorkflowRun {
     const ran = await invoke(this.#parts, work, { taskQueue, seed, supervisor: new FlowScope('turn', ask) })
     if (mistake !== undefined) return mistake
     if (kind !== 'turn' && 'result' in ran && Buffer.compare(ran.result, UNDEFINED) === 0) return undefined
-    if ('result' in ran && ran.patches && !open.branch.isAwaited && (await this.#takes(open, ran.patches)))
+    if (
+      'result' in ran &&
+      ran.patches &&
+      !open.branch.isAwaited &&
+      (await this.#takesFromState(open, ran.patches))
+    )
       return { error: toFrame(mayHaveLost(name)), isMistake: true } // [only-awaited-waits-take]
-    const [outcome, endClaim] = await checked(
+    const [outcome, endClaim] = await runGuards(
       this.#parts,
       blamed,
       ran,
@@ -662,8 +669,8 @@ export class WorkflowRun {
     return outcome
   }
 
-  /** A wait takes something if it changes the state, or leads to a turn that changes what it has looked at. */
-  async #takes({ request, wait }: Open, patches: Uint8Array): Promise<boolean> {
+  /** Whether `patches` consume what a wait has found: they come from the `until` itself, or change what `Open.wait` reads. */
+  async #takesFromState({ request, wait }: Open, patches: Uint8Array): Promise<boolean> {
     if (request.kind === 'until') return true
     if (wait === undefined) return false
     const { log, taskQueue, services } = this.#parts
@@ -677,23 +684,24 @@ export class WorkflowRun {
     return 'result' in look && overlap(look.reads, changed.root)
   }
 
-  /** An attempt is over: the step has its outcome, or a time for the next one. */
-  #attempted(open: Open, ending: Ending): void {
+  /** Gives the step its outcome, or the time of its next attempt. Without `open.attempt`, an earlier object has lost that. */
+  #attemptEnded(open: Open, ending: Ending): void {
     const { request, attempt } = open
     const { attempts, lostAttempts = 0, throws = 0, at } = this.#stored(open)!
     const retry = attempt?.retry ?? 'wait'
     open.lastAttempt = attempt
     if (attempt !== undefined) this.#suspects.delete(request.name)
     open.attempt = undefined
-    if (attempt?.isAtWork) this.#overdue = [...this.#overdue.filter(({ isAtWork }) => isAtWork), attempt]
+    if (attempt?.isExecuting)
+      this.#overdue = [...this.#overdue.filter(({ isExecuting }) => isExecuting), attempt]
     if ((retry === 'new calls' || retry === 'none') && 'error' in ending)
       this.#put(open, { n: 0, throws: throws + 1 }) // [interrupted-step-keeps-number]
     if (request.kind !== 'step' || 'result' in ending || isMistake(ending)) return this.#settle(open, ending)
     if (this.#isCancelled(open)) return this.#noteError(open, ending.error, undefined)
     const error = this.#errorOf(ending.error)
-    // The result of an earlier call is gone. Only an operator can decide to make that call again.
+    // The result of an earlier attempt's call has expired. Only an operator can decide to make that call again.
     const isExpired = (ending.error.cause ?? ending.error).code === 'CALL_EXPIRED'
-    // A lost attempt says nothing about the service. But with `attempts: 1`, the app asks for at most one run.
+    // A lost attempt does not count as a failure. But with `attempts: 1`, the app asks that the step runs at most once.
     const isLost = retry === 'wait' && request.retry.attempts > 1
     if (isLost)
       this.#put(open, { lostAttempts: lostAttempts + 1 }) // [crash-uses-no-attempt]
@@ -741,7 +749,7 @@ export class WorkflowRun {
     this.wake()
   }
 
-  /** Notes the beginning of a wait, or of an attempt. True for an attempt. */
+  /** Records that a wait or an attempt begins. Returns true if the caller has to start an attempt after the commit. */
   #begin(open: Open): boolean {
     const { kind, ms } = open.request
     const stored = this.#stored(open)
@@ -751,27 +759,27 @@ export class WorkflowRun {
       else if (stored === undefined) this.#put(open, {})
       return false
     }
-    // Others should not wait through the pause for a lock that only the next attempt can free.
-    const isDue = (stored?.dueAt ?? 0) <= this.#now || open.lastAttempt?.isUnclean
+    // Skip the pause if the last attempt could not clean up: others may wait for a lock that only the next one can free.
+    const isDue = (stored?.dueAt ?? 0) <= this.#now || open.lastAttempt?.missedCleanUp
     if (stored?.isRunning || !isDue || !this.#mayBeginSteps()) return false
     if (this.#parts.services.taskQueue.isDiskFull()) {
       if (stored?.dueAt === undefined) this.#put(open, { dueAt: this.#now })
-      return false // [promised-work-awaits-room]: its actor is woken when there is room
+      return false // The actor is woken when the disk has room again [promised-work-awaits-room].
     }
-    if (!this.#hasPlace(open)) return false
+    if (!this.#hasSlot(open)) return false
     const { n } = this.#parts.taskQueue.numberOf(stored) // [interrupted-step-keeps-number]
     this.#put(open, { n, attempts: (stored?.attempts ?? 0) + 1, isRunning: true, dueAt: undefined })
     return true
   }
 
-  /** Claims a slot if the step has a limit. While it waits, its record says that it is due [due-time-from-tasks]. */
-  #hasPlace(open: Open): boolean {
+  /** Whether the step may begin under its limit. If not, claims a slot, and records the step as due [due-time-from-tasks]. */
+  #hasSlot(open: Open): boolean {
     if (open.request.kind !== 'step' || open.request.limit === undefined) return true
     if (this.#stored(open)?.dueAt === undefined) this.#put(open, { dueAt: this.#now })
     if (open.slot !== undefined) return open.slot.isGranted
     const claimed = this.#stepSlots.claim(open.request.limit, this.#head.key, open.request.name)
     if (typeof claimed === 'number')
-      this.#put(open, { dueAt: this.#now + claimed }) // [bounded-slot-queues]
+      this.#put(open, { dueAt: this.#now + claimed }) // the queue is full [bounded-slot-queues]
     else this.#attend(open, claimed)
     return false
   }
@@ -794,8 +802,8 @@ export class WorkflowRun {
     this.#inherited = []
   }
 
-  /** A step that has got its slot and may not begin, as on a peer that leaves, must not hold up others. */
-  #freeUnusedPlaces(): void {
+  /** Frees the granted slots of steps that could not begin, as on a peer that is leaving. They would hold up other steps. */
+  #freeUnusedSlots(): void {
     for (const open of this.#open) {
       if (open.slot?.isGranted !== true) continue
       open.slot.free()
@@ -821,7 +829,7 @@ export class WorkflowRun {
       const name = this.#skipped.get(error.message)?.request.name
       if (name !== undefined) return this.#fail(toFrame(skipped(name)))
     }
-    // After an error, `Promise.all` legitimately leaves waits behind.
+    // Open names mean a missing `await`, except after an error, when `Promise.all` rightly leaves waits behind.
     const [left] = this.#hasThrown ? [] : this.#open
     if (left !== undefined) return this.#fail(toFrame(notAwaited(left.request.name)))
     const last = [...this.#skipped.values()].at(-1)?.request.name
@@ -833,8 +841,8 @@ export class WorkflowRun {
   #fail(frame: ErrorFrame): void {
     const { entry, log, taskQueue, services } = this.#parts
     const { id, key, method, args } = this.#head
-    // A failed workflow may wait for weeks, and an open number makes other actors keep the results of all later calls.
-    // But a step that unfit code has only interrupted must find its calls again.
+    // Close the steps' task numbers: a failed workflow may wait for weeks, and an open number makes other actors keep the results
+    // of all later calls. But if the code was unfit, an interrupted step keeps its number, to find its calls again.
     const steps = [...new Map([...this.#steps, ...this.#changedSteps]).values()]
     for (const step of steps)
       if (step.n > 0 && !this.#isUnfit)
@@ -860,7 +868,7 @@ export class WorkflowRun {
         this.#warn(`the workflow "${id}" failed, and becomes a dead letter (see "mesh dead-letters")`, error)
         services.events.workflowFailed?.({ actor, id, method, error })
       },
-      () => {}, // It fails again at the next owner.
+      () => {}, // The record was lost, so the workflow fails again at the next owner.
     )
   }
 
@@ -892,13 +900,12 @@ export class WorkflowRun {
     this.#change = undefined
     this.attempts.clear()
     for (const { attempt } of this.#open) if (attempt !== undefined) this.attempts.add(attempt)
-    if (patches !== undefined || changes.length > 0) {
+    if (patches !== undefined || changes.length > 0)
       this.#parts.commit(patches, changes, `#workflow ${method}`)
-    }
     if (hasAdvanced && this.#suspects.size === 0) this.#clearOfSuspicion()
   }
 
-  /** The workflow has got past the place of the last crash. Otherwise a long one would collect unrelated crashes. */
+  /** Ends the poison check once the workflow's progress is durable. Otherwise a long workflow would collect unrelated crashes. */
   #clearOfSuspicion(): void {
     const { log } = this.#parts
     const end = this.#endPoisonCheck

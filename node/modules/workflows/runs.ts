@@ -2,8 +2,8 @@
 //
 // An actor with a hundred waiting workflows wakes for one of them, or for a call. Replaying the others would show nothing new.
 //
-// - [waiting-workflow-stays-dormant] A workflow that this boot has run up to its waits gets no new run until one of them ends,
-//   or it is changed. That does not hold for an `until`, whose function has to see each state.
+// - [waiting-workflow-stays-dormant] Once this boot has run a workflow up to its waits, the workflow gets no new run until a wait
+//   ends or its head changes. The exception is a workflow in an `until`, whose condition has to see each state.
 
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { outside } from '../../api/running-call.ts'
@@ -15,15 +15,14 @@ import type { Attempt } from './attempt.ts'
 import { WorkflowRun } from './run.ts'
 import { Slot, type StepSlots } from './slots.ts'
 import { UpdateWriter } from './update-writer.ts'
-import type { WorkflowEntry } from './workflow-table.ts'
-import { workflowsIn } from './workflow-table.ts'
+import { type WorkflowEntry, workflowsIn } from './workflow-table.ts'
 
-/** An actor that has to move waits this long for its steps. Moves that are only suggested do not begin during one. */
+/** How long an actor that has to move waits for its running steps. An optional move does not begin while a step runs. */
 const LAST_STEPS_MS = 5000
 /** About the memory of one run (bench/waiting.ts). */
 const RUN_BYTES = 10_000
 
-/** A workflow without a run. */
+/** An open workflow that only waits, and so has no run in memory. */
 interface Dormant extends WorkflowEntry {
   readonly dueAt: number
   readonly slots: readonly Slot[]
@@ -31,7 +30,7 @@ interface Dormant extends WorkflowEntry {
 
 const openIn = ({ steps }: WorkflowEntry) => [...steps.values()].filter(({ end }) => end === undefined)
 
-/** The end of its first wait for anything but these slots. */
+/** When the workflow's first wait ends, not counting the steps that wait for one of `slots`. */
 const dueAtOf = (workflow: WorkflowEntry, slots: readonly Slot[]): number => {
   const claiming = new Set(slots.map(({ step }) => step))
   return Math.min(
@@ -39,7 +38,7 @@ const dueAtOf = (workflow: WorkflowEntry, slots: readonly Slot[]): number => {
   )
 }
 
-/** [waiting-workflow-stays-dormant] */
+/** Whether only a time or a slot can end the workflow's waits, so that it needs no run [waiting-workflow-stays-dormant]. */
 function onlyWaits(workflow: WorkflowEntry, slots: readonly Slot[]): boolean {
   const waits = openIn(workflow).filter(({ kind }) => kind !== 'race')
   if (waits.length === 0 || workflow.head.isCancelled || slots.some(({ isWaiting }) => !isWaiting))
@@ -53,9 +52,9 @@ export class WorkflowRuns implements Companion {
   readonly #stepSlots: StepSlots
   readonly #runs = new Map<string, WorkflowRun>()
   readonly #dormant = new Map<string, Dormant>()
-  /** The keys of the workflows from before this object. */
+  /** The keys of the workflows that an earlier object of the actor has begun. */
   readonly #resumed: ReadonlySet<string>
-  /** A test mesh holds back the waits that are due. */
+  /** A test mesh is holding back the waits that are due. */
   #isHeld = false
   #isMoving = false
 
@@ -73,7 +72,6 @@ export class WorkflowRuns implements Companion {
   get hasHeld(): boolean {
     return this.#runs.values().some(({ isHeld }) => isHeld)
   }
-  /** The number of runs. */
   get size(): number {
     return this.#runs.size
   }
@@ -85,7 +83,7 @@ export class WorkflowRuns implements Companion {
       .openSteps()
       .some(({ kind }) => kind === 'until')
   }
-  /** The end of the first wait. Infinity if none has an end. */
+  /** When the first wait of any workflow ends. Infinity if no wait has an end. */
   get dueAt(): number {
     if (this.#isHeld || !this.#mayBeginSteps()) return Infinity
     return Math.min(...[...this.#runs.values(), ...this.#dormant.values()].map(({ dueAt }) => dueAt))
@@ -97,7 +95,7 @@ export class WorkflowRuns implements Companion {
 
   readonly #mayBeginSteps = (): boolean => !this.#isMoving && !this.#parts.services.taskQueue.isLeaving()
 
-  /** Takes over from the object that has passivated. */
+  /** Takes over the slots that the actor's last object has claimed before it was passivated. */
   inherit(note: SleepNote): void {
     const claims = Map.groupBy(
       note.claims.filter((claim) => claim instanceof Slot),
@@ -109,13 +107,13 @@ export class WorkflowRuns implements Companion {
       const slots = claims.get(key) ?? []
       claims.delete(key)
       this.#makeDormant(workflow, slots)
-      // Only a run shows which workflows are held. A dormant one would count as due.
-      if (note.hasHeld || !onlyWaits(workflow, slots)) this.#rouse(id)
+      // Only a run finds out that a workflow is held. Without one, a held workflow would count as due.
+      if (note.hasHeld || !onlyWaits(workflow, slots)) this.#wakeDormant(id)
     }
     for (const slot of [...claims.values()].flat()) slot.free()
   }
 
-  /** Ends the runs that only wait, because memory is short and their actor cannot leave it. */
+  /** Makes the waiting workflows dormant, because memory is short and their actor cannot be passivated. */
   shed(): void {
     for (const [id, run] of this.#runs) {
       const workflow = workflowsIn(this.#parts.log.taskQueue).get(id)
@@ -129,10 +127,10 @@ export class WorkflowRuns implements Companion {
   #makeDormant(workflow: WorkflowEntry, slots: readonly Slot[]): void {
     const { id } = workflow.head
     this.#dormant.set(id, { ...workflow, slots, dueAt: dueAtOf(workflow, slots) })
-    for (const slot of slots) slot.park(() => this.#rouse(id))
+    for (const slot of slots) slot.park(() => this.#wakeDormant(id))
   }
 
-  /** Gives up all claims, for the time in which the actor sleeps. */
+  /** Hands all claims on slots to the actor's `SleepNote`, which keeps them while the actor is passivated. */
   bequeath(): Pick<SleepNote, 'dueAt' | 'claims'> {
     const open = workflowsIn(this.#parts.log.taskQueue)
       .all()
@@ -148,15 +146,15 @@ export class WorkflowRuns implements Companion {
   }
 
   start(): void {
-    if (workflowsIn(this.#parts.log.taskQueue).heads.length > 0) this.#follow()
+    if (workflowsIn(this.#parts.log.taskQueue).heads.length > 0) this.#syncRuns()
   }
 
   tasksChanged(changes: readonly TaskQueueChange[]): void {
-    if (changesSectionsVisibly(changes)) this.#follow()
+    if (changesSectionsVisibly(changes)) this.#syncRuns()
   }
 
   /** Begins and stops runs, so that they match the task queue. */
-  #follow(): void {
+  #syncRuns(): void {
     const { log, taskQueue } = this.#parts
     if (!taskQueue.mayBeginWork()) return
     for (const [id, { head, slots }] of this.#dormant)
@@ -173,7 +171,7 @@ export class WorkflowRuns implements Companion {
     }
   }
 
-  #rouse(id: string): void {
+  #wakeDormant(id: string): void {
     const dormant = this.#dormant.get(id)
     if (dormant !== undefined && this.#dormant.delete(id)) this.#run(dormant, dormant.slots)
   }
@@ -185,11 +183,11 @@ export class WorkflowRuns implements Companion {
       this.#stepSlots,
       workflow,
       this.#mayBeginSteps,
-      () => this.#updates.heard(method),
+      () => this.#updates.schedule(method),
       slots,
     )
     this.#runs.set(id, run)
-    outside(() => run.start(this.#resumed.has(key)).catch(() => {})) // The next object continues it.
+    outside(() => run.start(this.#resumed.has(key)).catch(() => {})) // If it rejects, the next object resumes the workflow.
   }
 
   beforeTurn(): Promise<void> | undefined {
@@ -211,11 +209,11 @@ export class WorkflowRuns implements Companion {
       taskQueue.ring()
     })
     if (this.#isHeld) return
-    for (const [id, { dueAt }] of this.#dormant) if (dueAt <= now) this.#rouse(id)
+    for (const [id, { dueAt }] of this.#dormant) if (dueAt <= now) this.#wakeDormant(id)
     for (const run of this.#runs.values()) if (run.dueAt <= now) run.wake()
   }
 
-  /** Begins no more steps, and waits for the running ones. A peer that leaves has done that already, within its own limit. */
+  /** Before a move: begins no more steps, and waits for the running ones. A leaving peer has waited already, so it does not. */
   async finish(): Promise<void> {
     const { clock, isLeaving } = this.#parts.services.taskQueue
     this.#isMoving = true

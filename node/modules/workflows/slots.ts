@@ -4,7 +4,7 @@
 // A host reports when its numbers change. If another host frees a slot, the limiter sends a hint. So a queue that stands
 // still causes no calls, apart from one a minute in case a hint was lost.
 //
-// - [limit-name-stays-here] A name is often a user's ID or address. Only its digest leaves this host, or gets into a log.
+// - [limit-name-stays-here] A limit's name is often a user's ID or address. Only its digest leaves this host, or is logged.
 // - [bounded-slot-queues] The queues of a host have a limit in bytes. Beyond it, a step waits in its records, as for a retry.
 
 import type { BootId } from '../../../mesh/ids.ts'
@@ -22,13 +22,13 @@ const RETRY_MS = 250
 /** Bounds of the backoff after which a host reports without a hint. */
 const ASK_FIRST_MS = 1000
 const ASK_MOST_MS = 60_000
-/** A slot waits this long for its sleeping actor to start. */
+/** How long a granted slot waits for its passivated actor to start, before it is freed. */
 const WAKING_MS = 60_000
 /** About the memory of a claim, with the note of its sleeping actor. */
 const CLAIM_BYTES = 500
 /** A queue always has room for this many, so that one long queue delays the steps of no other limit. */
 const SHORT_QUEUE = 100
-/** Bounds of the time for which a step stays out of a full queue. */
+/** Bounds of the time after which a step that has found its queue full claims again. */
 const OUTSIDE_LEAST_MS = 10_000
 const OUTSIDE_MOST_MS = 30 * 60_000
 
@@ -38,7 +38,7 @@ export interface SlotsInit {
   readonly report: ReportUse
   /** Makes the digests of this mesh differ from those of others. */
   readonly salt: () => string
-  /** For all queues together. */
+  /** The memory that the claims in all queues may take together. */
   readonly mostBytes: number
 }
 
@@ -49,15 +49,15 @@ interface Shared extends SlotsInit {
   waiting: number
 }
 
-/** [limit-name-stays-here] */
+/** What stands for the limit's name outside this host [limit-name-stays-here]. */
 const digestOf = ({ salt }: Shared, { name }: StepLimit): string => hashOf(`${salt()} ${name}`)
 
-/** The slot of one attempt, claimed or granted. It is small, because it stays in its queue while its actor sleeps (sleepers.ts). */
+/** One attempt's slot, claimed or granted. It stays in its queue while the actor sleeps (sleepers.ts), so it must be small. */
 export class Slot implements Claim {
-  /** The key of its workflow. */
+  /** The key of the step's workflow. */
   readonly workflow: string
   readonly step: string
-  /** On the monotonic clock. */
+  /** When the slot was claimed, on the monotonic clock. */
   readonly since: number
   readonly #queue: SlotQueue
   #granted: (() => void) | undefined
@@ -78,27 +78,27 @@ export class Slot implements Claim {
     return this.#queue.holding.has(this)
   }
 
-  /** False if it has ended, or if a later run of its step names another limit. */
+  /** False if the claim has ended, or if `limit` is not the one under which it was made, as after a change of the code. */
   isClaimOn(limit: StepLimit): boolean {
     return (
       (this.isWaiting || this.isGranted) && digestOf(this.#queue.shared, limit) === this.#queue.limit.name
     )
   }
 
-  /** A run waits for it. */
+  /** A `WorkflowRun` now waits for this slot, and wants `granted` to be called. */
   attend(granted: () => void): void {
     this.#granted = granted
     this.#isParked = false
     this.#timer?.cancel()
   }
 
-  /** No run waits for it, so `granted` has to start one. If none comes, the slot is freed [slots-never-leak]. */
+  /** No run waits for this slot, so `granted` has to start one. If no run comes, the slot is freed [slots-never-leak]. */
   park(granted: () => void): void {
     this.#granted = granted
     this.#isParked = true
   }
 
-  /** For its queue. */
+  /** Only `SlotQueue` calls this. */
   grant(): void {
     if (this.#isParked) this.#timer = this.#queue.shared.clock.setTimer(WAKING_MS, () => this.free())
     this.#granted?.()
@@ -115,7 +115,7 @@ export class Slot implements Claim {
     this.#queue.remove(this)
   }
 
-  /** Frees the slot after that time at the latest. */
+  /** Frees the slot after `ms`, or earlier if the host stops. */
   freeWithin(ms: number): void {
     const { stopping, isStopped } = this.#queue.shared
     void stopping.wait(isStopped ? 0 : ms).then(() => this.free())
@@ -125,15 +125,15 @@ export class Slot implements Claim {
 /** The steps of this host under one limit. */
 class SlotQueue {
   readonly shared: Shared
-  /** As the newest step has it, under the digest of its name. */
+  /** The limit as the newest claim gave it, with the digest in place of its name. */
   limit: StepLimit
   /** In FIFO order. */
   readonly waiting = new Set<Slot>()
   readonly holding = new Set<Slot>()
   readonly starting = new Set<Slot>()
-  /** On the wall clock. */
-  asksAt = 0
-  /** The limiter does not know the last change. */
+  /** When the queue next reports by itself, on the wall clock. 0 while a report is in flight. */
+  nextReportAt = 0
+  /** The queue has changed since its last report to the limiter. */
   #hasChanged = true
   readonly #wakeUp: Signal
   readonly #pause = new Backoff(ASK_FIRST_MS, ASK_MOST_MS)
@@ -144,8 +144,8 @@ class SlotQueue {
     this.#wakeUp = new Signal(shared.clock)
   }
 
-  /** One more than a grant can serve. The limiter need not hear of those behind them. */
-  get #front(): number {
+  /** One more than a single grant can serve. The limiter need not know of further waiting steps. */
+  get #mostReported(): number {
     const { concurrency = Infinity, perSecond = Infinity } = this.limit
     return Math.min(concurrency, Math.ceil(perSecond)) + 1
   }
@@ -154,7 +154,7 @@ class SlotQueue {
     const isOther = limit.concurrency !== this.limit.concurrency || limit.perSecond !== this.limit.perSecond
     this.limit = limit
     this.shared.waiting++
-    if (this.waiting.add(slot).size <= this.#front || isOther) this.changed()
+    if (this.waiting.add(slot).size <= this.#mostReported || isOther) this.changed()
   }
 
   remove(slot: Slot): void {
@@ -162,7 +162,7 @@ class SlotQueue {
     if (this.holding.delete(slot)) this.changed()
     if (!this.waiting.delete(slot)) return
     this.shared.waiting--
-    if (this.waiting.size < this.#front) this.changed()
+    if (this.waiting.size < this.#mostReported) this.changed()
   }
 
   changed(): void {
@@ -171,14 +171,14 @@ class SlotQueue {
     this.#wakeUp.raise()
   }
 
-  /** Calls `ended` when the queue is empty, and the limiter knows that. */
+  /** Reports to the limiter and hands out its grants. Calls `ended` when the queue is empty, and the limiter knows that. */
   async serve(ended: () => void): Promise<void> {
     const { shared, waiting, holding, starting } = this
     while (!shared.isStopped && (this.#hasChanged || waiting.size + holding.size > 0)) {
       this.#hasChanged = false
-      this.asksAt = 0
+      this.nextReportAt = 0
       const use = {
-        waiting: Math.min(waiting.size, this.#front),
+        waiting: Math.min(waiting.size, this.#mostReported),
         holding: holding.size,
         starting: starting.size,
       }
@@ -201,7 +201,7 @@ class SlotQueue {
       const ms = needsOthers
         ? Math.min(ASK_MOST_MS, Math.ceil(grant.fullForMs) || this.#pause.next())
         : ASK_MOST_MS
-      this.asksAt = shared.clock.wall() + ms
+      this.nextReportAt = shared.clock.wall() + ms
       await this.#wakeUp.wait(ms)
     }
     ended()
@@ -210,7 +210,7 @@ class SlotQueue {
 
 export class StepSlots {
   readonly #shared: Shared
-  /** By the digests of their names. */
+  /** By the digest of each limit's name. */
   readonly #queues = new Map<string, SlotQueue>()
   #hosts: ReadonlySet<BootId> = new Set()
 
@@ -218,9 +218,11 @@ export class StepSlots {
     this.#shared = { ...init, stopping: new Signal(init.clock), isStopped: false, waiting: 0 }
   }
 
-  /** No step that waits gets a slot before this time of the wall clock, unless another one ends. */
+  /** The earliest time of the wall clock at which a waiting step could get a slot, unless a running step ends before. */
   get next(): number {
-    const at = this.#queues.values().reduce((first, { asksAt }) => Math.min(first, asksAt), Infinity)
+    const at = this.#queues
+      .values()
+      .reduce((first, { nextReportAt }) => Math.min(first, nextReportAt), Infinity)
     return Math.max(at, this.#shared.clock.wall())
   }
 
@@ -230,7 +232,7 @@ export class StepSlots {
     const limit = { ...named, name: digestOf(this.#shared, named) }
     const queue = this.#queues.get(limit.name) ?? this.#open(limit)
     if (waiting * CLAIM_BYTES >= mostBytes && queue.waiting.size >= SHORT_QUEUE) {
-      // The wait of the first one shows how long the queue lasts. The jitter keeps the steps from returning together.
+      // The age of the first claim shows how slowly the queue moves. The jitter keeps the steps from returning together.
       const [first] = queue.waiting
       const ms = Math.min(OUTSIDE_MOST_MS, Math.max(OUTSIDE_LEAST_MS, clock.now() - first!.since))
       return ms * (0.5 + (hash53(`${workflow} ${step}`) % 1000) / 1000)
@@ -240,13 +242,13 @@ export class StepSlots {
     return slot
   }
 
-  /** The limiter may have a slot under the limit with that digest. False if no step here uses it. */
+  /** Takes a hint that the limit with this digest may have a free slot. False if no step here uses the limit. */
   hinted(digest: string): boolean {
     this.#queues.get(digest)?.changed()
     return this.#queues.has(digest)
   }
 
-  /** Takes the live boots. The slots of a lost one are free, and no report of it will say so [slots-never-leak]. */
+  /** Takes the live boots. If one is gone, reports again: its slots are free, and no hint will say so [slots-never-leak]. */
   follow(hosts: ReadonlySet<BootId>): void {
     if (this.#hosts.values().some((host) => !hosts.has(host)))
       for (const queue of this.#queues.values()) if (queue.waiting.size > 0) queue.changed()

@@ -1,12 +1,10 @@
 // The updates of one object's steps, from the moment when they are made until a turn stores them (ADR 0041).
 // They are optimistic transactions, because a step can neither wait for a turn nor keep its variables still until then.
 //
-// - [update-runs-at-once] An update runs at once, on the newest state and the updates before it. Its patch has copies
-//   of the values.
-// - [update-checks-read-set] That patch is stored only if no other write has changed the fields of the state that the update
-//   has read.
-// - [update-rerun-must-match] Otherwise it runs again. That counts only if it still makes its first patch from its
-//   first state.
+// - [update-runs-at-once] An update runs at once, on the newest state with all earlier updates. Its patch copies the values.
+// - [update-checks-read-set] The patch is stored only if no other write has changed a field that the update has read.
+// - [update-rerun-must-match] Otherwise the update runs again on the new state. That run counts only if the update is repeatable:
+//   on its first state, it must still make its first patch.
 
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import { isPlain, patched } from '../../../checkpoint/records/patches.ts'
@@ -24,12 +22,12 @@ import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
 import { FlowScope, flowOf } from './flow-requests.ts'
 import { explainFrozen, storing } from './frozen-copies.ts'
 
-/** An attempt of a step. */
+/** The attempt of a step that makes an update. */
 export interface Updater {
   readonly id: string
   readonly name: string
   readonly scope: CallScope
-  /** Its further updates are dropped. */
+  /** The attempt has failed or was aborted, so its further updates are dropped. */
   isOver: boolean
 }
 
@@ -41,14 +39,14 @@ type Field = string | typeof WHOLE
 interface Effect {
   readonly patch?: Uint8Array | undefined
   readonly error?: ErrorFrame
-  /** The fields that it has read or written. */
+  /** The top-level fields of the state that the update has read or written. */
   readonly used: ReadonlySet<Field>
-  /** Those on which its patch depends. */
+  /** The fields of `used` on whose old values the patch depends. */
   readonly read: ReadonlySet<Field>
 }
 
 interface Batch {
-  /** The states below share containers with it. */
+  /** Keeps the actor's state from changing in place, because `before` and `after` share containers with it. */
   readonly held: StateCopy
   readonly before: object
   readonly after: StateCopies
@@ -78,8 +76,8 @@ export class Updates {
   }
 
   /**
-   * [update-runs-at-once]. An error ends the attempt in the next turn, because the caller may be a callback that nobody
-   * awaits.
+   * Runs `change` now [update-runs-at-once]. An error ends the attempt in the next turn, and is not thrown here, because the
+   * caller may be a callback that nobody awaits.
    */
   add(by: Updater, change: () => unknown): void {
     if (by.isOver || !by.scope.open || by.scope.isOver?.()) return
@@ -115,7 +113,7 @@ export class Updates {
       this.#apply(effect, now)
       if (effect.patch) draft.state = patched(draft.state, decodePatch(effect.patch, this.#makeRef)!)
     }
-    // The next updates may come before the record of these.
+    // Further updates may come before these are committed, so the next batch starts from their result.
     this.#begin(now.newest.state)
     held.letGo()
     return errors
@@ -174,7 +172,7 @@ const overlap = (some: ReadonlySet<Field>, others: ReadonlySet<Field>): boolean 
 const isSame = (first: Effect, again: Effect): boolean =>
   again.error === undefined && difference(first.patch, again.patch) === undefined
 
-/** Notes which fields of the draft's state the work uses. */
+/** Runs `work`, and notes which top-level fields of the draft's state it uses. */
 function fieldsIn(draft: Draft, work: () => unknown): Effect {
   const view = draft.state as Record<string | symbol, unknown>
   const [used, read] = [new Set<Field>(), new Set<Field>()]

@@ -1,6 +1,6 @@
-// Counts the open workflows of the shards here, and starts no actor. Memory and the lists of due times say which actors may
-// have any, so no other record is read. A sleeping one is read once, and again only after it has changed. All of this
-// happens on request, and is forgotten a minute after the last one.
+// Counts the open workflows in this host's shards, without starting an actor. Memory and the lists of due times say which actors
+// may have workflows, so only their records are read. A sleeping actor is read once, and again only after it has changed. The
+// census runs on request, and is forgotten a minute after the last request.
 
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import type { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
@@ -22,14 +22,13 @@ import {
   placeInList,
   type WorkflowsWanted,
 } from './open-workflow-requests.ts'
-import type { StepEntry } from './workflow-table.ts'
-import { workflowsIn } from './workflow-table.ts'
+import { type StepEntry, workflowsIn } from './workflow-table.ts'
 
-/** Each takes some hundred bytes while somebody looks. */
+/** Each counted actor takes some hundred bytes until the census is forgotten. */
 const MOST_ACTORS = 100_000
 const FORGET_MS = 60_000
 const NAMES_PER_PAGE = 1000
-/** Their states are in memory together, and their sizes are not known before. */
+/** Few, because the actors' states are in memory together, and their sizes are not known before. */
 const READS_AT_A_TIME = 8
 const MOST_WAITS = 3
 const ERROR_LENGTH = 200
@@ -38,14 +37,14 @@ interface Counted {
   readonly shard: ShardEntry
   /** Identifies the record that was read. Undefined if the actor was awake. */
   readonly record: string | undefined
-  /** That record was in a segment, so it is the newest while the shard keeps its segments and memory lacks the name. */
+  /** The record was in a segment. It stays the newest until the shard's segments change, or the actor comes into memory. */
   readonly isInSegment: boolean
   readonly workflows: readonly OpenWorkflow[]
 }
 
 export class WorkflowCensus {
   readonly #init: HostParts
-  /** Undefined while nobody looks, which also ends a running count. */
+  /** Undefined once the census is forgotten, which also ends a running `#count`. */
   #counted: Map<ActorKey, Counted> | undefined
   #counting: Promise<string> | undefined
   #forgetting: { cancel(): void } | undefined
@@ -92,7 +91,7 @@ export class WorkflowCensus {
     this.#counted = undefined
   }
 
-  /** Resolves with the reason why some are missing, or an empty text. */
+  /** Brings `counted` up to date. Resolves with the reason why workflows may be missing, or with an empty text. */
   async #count(counted: Map<ActorKey, Counted>): Promise<string> {
     const { residents, mesh } = this.#init
     const names = await this.#candidates()
@@ -118,7 +117,7 @@ export class WorkflowCensus {
     }
   }
 
-  /** Includes names whose newer records have no workflows any more. */
+  /** The actors that may have workflows. Some turn out to have none, because a newer record has ended them. */
   async #candidates(): Promise<ReadonlySet<ActorKey>> {
     const { residents, reader, mesh, boot } = this.#init
     const names = new Set(residents.withSections().take(MOST_ACTORS + 1))
@@ -139,7 +138,7 @@ export class WorkflowCensus {
           after = lines.at(-1)
         }
       }
-      // The record of an actor that was active does not say whether it has workflows. Its time is its block's number.
+      // An actor that was awake may have workflows, too. The list has its block's number in place of a due time.
       await add(FIRST_DUE, extent.length)
       await add([NEVER, FIRST_DUE[1]], NEVER)
     }
@@ -173,7 +172,7 @@ export class WorkflowCensus {
   }
 }
 
-/** Without the failed ones, which are dead letters. */
+/** The actor's open workflows, without the failed ones, which are listed as dead letters. */
 const openIn = (actor: ActorKey, taskQueue: TaskQueue): readonly OpenWorkflow[] =>
   workflowsIn(taskQueue)
     .all()
@@ -201,6 +200,6 @@ const waitOf = ({ name, kind, isRunning, at, dueAt, errors }: StepEntry): Workfl
   ...(errors.length > 0 && { error: errors.at(-1)!.text.slice(0, ERROR_LENGTH).toWellFormed() }),
 })
 
-/** An actor that was active is due at the number of its block. */
+/** False if the segment lists neither waiting work nor an actor that was awake, which is due at the number of its block. */
 const mayHaveWorkflows = ({ length, survey, dueFrom = 0 }: Segment): boolean =>
   length > 0 && (survey !== 'plain' || dueFrom <= length)

@@ -12,7 +12,7 @@ import type { StepEntry } from './workflow-table.ts'
 export const begunAmong = (steps: readonly StepEntry[]): readonly StepEntry[] =>
   steps.filter(({ kind, attempts, end }) => kind !== 'race' && (end?.how !== 'cancelled' || attempts > 0))
 
-/** The names that have failed after a tick. A race that an error has decided runs again, so they include its losers. */
+/** The names that have failed after `tick`. A race that an error has decided runs again, so its losers are included. */
 export function failedAfter(steps: readonly StepEntry[], tick: number): readonly StepEntry[] {
   const ended = (how: string, after: number) =>
     steps.filter(({ end }) => end?.how === how && end.tick > after)
@@ -21,7 +21,7 @@ export function failedAfter(steps: readonly StepEntry[], tick: number): readonly
   return [...failed, ...ended('cancelled', Math.min(...races))]
 }
 
-/** Gives a name new attempts. If it was interrupted, they find its calls again [interrupted-step-keeps-number]. */
+/** Resets a name for a retry. An interrupted step gets its number back, to find its calls [interrupted-step-keeps-number]. */
 export const reopened = ({ interruptedN: n = 0, ...step }: StepEntry): StepEntry => ({
   ...step,
   n,

@@ -19,14 +19,14 @@ import {
   tuple,
 } from '../../../checkpoint/shapes.ts'
 
-/** Open and failed workflows. Each start of the actor runs the open ones. */
+/** The most open and failed workflows of one actor. Each start of the actor runs the open ones. */
 export const MAX_WORKFLOWS = 100
-/** Names of one workflow. More are probably a loop without an end. */
+/** The most names of one workflow. More are probably an endless loop. */
 export const MAX_NAMES = 1000
-/** Bytes of the results of all workflows. */
+/** The most bytes of results that all workflows of one actor may store. */
 export const MAX_RESULT_BYTES = 16 * 1024 * 1024
 
-/** An error, for people. Times here are wall-clock milliseconds. */
+/** An error as text for an operator. All times in this file are wall-clock milliseconds. */
 export interface Setback {
   readonly at: number
   readonly text: string
@@ -39,7 +39,7 @@ export interface WorkflowStart {
   readonly method: string
   /** Encoded. */
   readonly args: Uint8Array
-  /** That of the class for which the arguments, and the results of all steps, are meant. */
+  /** The version of the class for which `args` and the results of all steps are encoded. */
   readonly version: number
   readonly startedAt: number
   readonly trace?: Readonly<Record<string, string>> | undefined
@@ -76,17 +76,17 @@ export interface StepEntry {
   readonly tick: number
   /** The number of attempts begun. */
   readonly attempts: number
-  /** Those of them that a crash, a move or an outage has ended. They do not count against the step's limit. */
+  /** The attempts that a crash, a move or an outage has ended. They do not count against the option `attempts`. */
   readonly lostAttempts?: number | undefined
   /** How many attempts have thrown, also before a retry of the workflow. */
   readonly throws?: number | undefined
-  /** The number for its calls to actors [task-numbers-increase]. 0 while it can make none. */
+  /** The task number that identifies the step's calls to actors [task-numbers-increase]. 0 while the step can make none. */
   readonly n: number
   /** The step's `n` when it was given up after an interruption. A retry of the workflow reuses it. */
   readonly interruptedN?: number | undefined
   /** The last attempt has no outcome. */
   readonly isRunning: boolean
-  /** The time of its next attempt, or of the end of its wait. */
+  /** When the step's next attempt begins, or when the wait ends. */
   readonly dueAt?: number | undefined
   /** The most recent errors. */
   readonly errors: readonly Setback[]
@@ -158,22 +158,19 @@ export class WorkflowTable implements Section {
   readonly openNumbers = new Set<number>()
   readonly #all = new Map<string, { head: WorkflowHead; readonly steps: Map<string, StepEntry> }>()
   #heads: readonly WorkflowHead[] | undefined
-  #resultBytes = 0
-  /** Of arguments, names and errors. */
+  /** The bytes of all outcomes. */
+  resultBytes = 0
+  /** The bytes of arguments, names and errors. */
   #otherBytes = 0
   #steps = 0
 
-  /** The oldest first. Later changes leave this list as it is. */
+  /** The oldest first. A change makes a new array, so a caller may keep this one. */
   get heads(): readonly WorkflowHead[] {
     this.#heads ??= [...this.#all.values()].map(({ head }) => head)
     return this.#heads
   }
-  /** Size of all outcomes. */
-  get resultBytes(): number {
-    return this.#resultBytes
-  }
   get bytes(): number {
-    return this.#resultBytes + this.#otherBytes
+    return this.resultBytes + this.#otherBytes
   }
   /** The number of workflows and steps. */
   get size(): number {
@@ -219,7 +216,7 @@ export class WorkflowTable implements Section {
       .flatMap(({ steps }) => [...steps.values()].filter(({ end }) => end === undefined))
   }
 
-  /** With another key, it is a new workflow without steps. */
+  /** Adds or updates a workflow. A head with a known ID but another key is a new workflow, so the old steps are deleted. */
   #set(head: WorkflowHead): void {
     if (this.#all.get(head.id)?.head.key !== head.key) this.#delete(head.id)
     const steps = this.#all.get(head.id)?.steps ?? new Map()
@@ -248,7 +245,7 @@ export class WorkflowTable implements Section {
   /** Adds a step to the sums, or takes it out of them. */
   #count({ name, n, errors, end }: StepEntry, sign: 1 | -1): void {
     this.#steps += sign
-    this.#resultBytes += sign * (end?.value.length ?? 0)
+    this.resultBytes += sign * (end?.value.length ?? 0)
     this.#otherBytes += sign * errors.reduce((sum, { text }) => sum + text.length, name.length)
     if (sign < 0) this.openNumbers.delete(n)
     else if (n > 0) this.openNumbers.add(n)
@@ -262,10 +259,10 @@ export const WORKFLOW_SECTION: SectionType<WorkflowTable> = {
 
 const NO_WORKFLOWS = new WorkflowTable()
 
-/** Throws if the section is damaged, unless a host has loaded the task queue, and so has read it already. */
+/** Throws if the section is damaged. That cannot happen at a host, which has read all sections when it loaded the actor. */
 export const workflowsIn = (
   taskQueue: TaskQueue,
-): Pick<WorkflowTable, 'heads' | 'resultBytes' | 'openSteps' | 'get' | 'all'> =>
+): Readonly<Pick<WorkflowTable, 'heads' | 'resultBytes' | 'openSteps' | 'get' | 'all'>> =>
   taskQueue.sections.get(WORKFLOW_SECTION) ?? NO_WORKFLOWS
 
 const inSection = (change: WorkflowChange, effect?: SectionChange[3]): SectionChange =>
@@ -274,7 +271,7 @@ const inSection = (change: WorkflowChange, effect?: SectionChange[3]): SectionCh
 export const storeHead = (head: WorkflowHead, drawn = 0): SectionChange =>
   inSection(['workflow', head, drawn], head.isCancelled ? 'cancels' : 'visible')
 
-/** No change if there are no steps. */
+/** Returns no change for an empty list. */
 export const storeSteps = (id: string, steps: readonly StepEntry[]): SectionChange[] =>
   steps.length === 0 ? [] : [inSection(['steps', id, steps])]
 

@@ -32,15 +32,15 @@ const withQueued = (head: WorkflowHead): WorkflowStatus[] =>
     ? [workflowStatus(head), { ...workflowStatus(head.next), status: 'queued' }]
     : [workflowStatus(head)]
 
-/** Removes a workflow, and begins the one that has waited for its ID. */
+/** The changes that remove a workflow, and begin its `next`, if one is queued under the same ID. */
 export const endOf = ({ id, next }: WorkflowHead): TaskQueueChange[] =>
   next ? [removeWorkflow(id), storeHead(next)] : [removeWorkflow(id)]
 
 export class WorkflowsDraft implements WorkflowsView {
   readonly #init: SectionDraftInit
   readonly #heads: Map<string, WorkflowHead>
-  /** The key of the workflow whose turn this is. */
-  own: string | undefined
+  /** Set in the turn of a workflow: that workflow's key. */
+  runningKey: string | undefined
 
   constructor(init: SectionDraftInit) {
     this.#init = init
@@ -56,8 +56,8 @@ export class WorkflowsDraft implements WorkflowsView {
     // onActivate can run at any time, and so must not replace a failed workflow.
     if (isStart && before?.failure !== undefined) return false
     const open = before?.failure === undefined ? before : undefined
-    const isOwn = open?.key === this.own
-    // A loop must not escape from its cancellation by starting its successor.
+    const isOwn = open?.key === this.runningKey
+    // Only a workflow may replace itself, and not once it is cancelled: a loop would escape by starting its successor.
     if (open !== undefined && (open.isCancelled ? isOwn || open.next !== undefined : !isOwn)) return false
     if (before === undefined && this.#heads.size >= MAX_WORKFLOWS)
       throw new TaskQueueFullError(
@@ -91,7 +91,7 @@ export class WorkflowsDraft implements WorkflowsView {
     return [...this.#heads.values()].flatMap(withQueued)
   }
 
-  /** Removes a workflow in any condition. False if there is none. */
+  /** Removes a workflow without running its compensation. False if no workflow has that ID. */
   terminate(id: string): boolean {
     const head = this.#heads.get(id)
     if (head !== undefined) this.#remove(head)
@@ -108,7 +108,7 @@ export class WorkflowsDraft implements WorkflowsView {
     if (workflow.head.isUnfit) return this.#set(head)
     const steps = [...workflow.steps.values()]
     const failed = failedAfter(steps, begunAmong(steps).at(-1)?.tick ?? 0) // [retry-keeps-handled-errors]
-    // Whoever retries a restored workflow has checked what it did before [step-calls-outlast-restore].
+    // Clear `restored`: an operator who retries has checked what the workflow did before [step-calls-outlast-restore].
     this.#set({ ...head, restored: undefined, needsDryRun: failedAfter(steps, 0).length > failed.length })
     const isStuck = (step: StepEntry): boolean => (step.end ? failed.includes(step) : step.kind === 'step')
     const again = steps.filter((step) => isStuck(step) || (head.isCancelled && isSkipped(step)))
@@ -135,7 +135,7 @@ export const providedWorkflows: ProvidedWorkflows = {
   },
 }
 
-/** A cancellation has kept its function from running. Corrected code may declare that it has to run. */
+/** Whether a cancellation kept the function from running. A retry resets it, because the code may now forbid cancelling it. */
 const isSkipped = ({ kind, attempts, end }: StepEntry): boolean =>
   end?.how === 'cancelled' && attempts === 0 && (kind === 'step' || kind === 'turn')
 

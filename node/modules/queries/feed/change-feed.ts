@@ -19,10 +19,10 @@
 // - [feed-misses-nothing] After a pass, the reader has every change that was acknowledged before it began. A journal that
 //   no shard of the type needs is passed over, because its actors were copied before the cut. If one is retired during the
 //   pass, the pass fails, and the next one takes a new cut.
-// - [finite-pass-keeps-cut] A pass that is the only one of its reader goes on to the same cut after a failure, also at another
-//   peer. It reads retired journals from the copies that hosts retain. If none is left, it has to read on to a new cut. But its
-//   cursors stay within the first one, because its reader ignores a second state of a name [finite-pass-names-once].
-// - [feed-never-goes-back] Each state is the newest of an epoch that was the shard's present one during the pass.
+// - [finite-pass-keeps-cut] A *finite* pass (`follow: false`) goes on to the same cut after a failure, also at another peer. It
+//   reads retired journals from the copies that hosts retain. If no copy is left, the pass has to read on to a new cut. But its
+//   cursors stay within the first cut, because its reader ignores a second state of a name [finite-pass-names-once].
+// - [feed-never-goes-back] Each state is the newest that its shard had in an epoch which was current during the pass.
 // - [copies-are-no-changes] A record that only repeats a state is left out, if a complete pass has covered that change.
 
 import type { Place } from '../../../../checkpoint/records/records.ts'
@@ -63,15 +63,15 @@ import { decodeStates, type Latest, scan, scannedIn } from './feed-service.ts'
 const STATES_MOST_MS = 60_000
 /** A reader makes a pass this often even without changes, so that it notices an expiry. */
 const IDLE_PASS_MS = 30_000
-/** Beyond this, a reader may get a state twice. */
+/** The most entries of `#ahead`. Beyond this, a reader may get a state twice. */
 const MOST_AHEAD = 10_000
-/** For the progress through a recent journal, whose size the registry does not know. */
+/** The assumed size of a block, for the progress through a journal whose size the registry does not know yet. */
 const BLOCK_BYTES = 1024
 
 export interface FeedItem {
   readonly actor: ActorKey
   readonly latest: Latest
-  /** That after this item. */
+  /** The cursor after this item. */
   readonly cursor: () => Cursor
 }
 
@@ -84,48 +84,48 @@ export interface PassOptions {
   readonly want: Wanted
   /** Also reads changes that a relaxed checkpoint has answered, but not written. */
   readonly flush?: boolean
-  /** [finite-pass-keeps-cut] */
+  /** Makes the pass finite: after a failure, the next call of `pass` reads to the same cut [finite-pass-keeps-cut]. */
   readonly keepsCut?: boolean
 }
 
 /** What a pass has to read. */
 export interface PassEnd {
   readonly cut: Cut
-  /** By ascending ordinal, each with the block from which it has nothing of the type, and about its size up to there. */
+  /** By ascending ordinal. From block `end` on, a journal has nothing of the type. `bytes` is about its size up to there. */
   readonly journals: readonly (readonly [key: LogKey, ordinal: number, end: number, bytes: number])[]
 }
 
 interface Goal extends PassEnd {
   readonly tails: ReadonlyMap<LogKey, Tail>
-  /** Of its sources. */
+  /** Identifies the journals that the pass reads, so that `changed` notices when there are others. */
   readonly id: string
 }
 
-/** The states that have come with the tails of a pass. Each goes at its actor's first record, so none follows a newer one. */
+/** The states that came with a pass's tails. Each is used only at its actor's first record, so none follows a newer state. */
 type Early = Map<ActorKey, Latest>
 
 export const exists = ([, , content]: Latest): boolean => content !== undefined
 const isHeld = ([, , , , held]: Latest): boolean => held !== undefined
 
 export class ChangeFeed {
-  /** After all batches whose reader has asked for more. */
+  /** The position after the last batch that the reader has finished, which it shows by asking for the next one. */
   cursor: Cursor | undefined
   /** About how much of the logs is read, from 0 to 1. */
   progress = 0
-  /** That of a finite pass, once it has begun [finite-pass-keeps-cut]. */
+  /** Where a finite pass ends, once it has begun [finite-pass-keeps-cut]. */
   end: PassEnd | undefined
   /** The cursor of a finite pass when it had to give up its cut. */
   #lastInCut: Cursor | undefined
   readonly #parts: QueryParts
   readonly #type: string
-  /** The names whose state was newer than the record that led to it. The records in between bring nothing new. */
+  /** Actors whose state the reader got from a later record than the one mentioned. Records up to that one are skipped. */
   readonly #ahead = new Map<ActorKey, readonly [incarnation: number, sequence: number]>()
   #sources:
     | { readonly of: RegistryState; readonly journals: readonly JournalEntry[]; readonly id: string }
     | undefined
   /** The `id` of the sources of the last complete pass. */
   #passed = ''
-  /** The journals whose writers hold a request for their next record. */
+  /** The journals for which `#poll` is waiting at their writers. */
   readonly #polled = new Set<LogKey>()
   readonly #written: Signal
   #statesMs = ANSWER_MS
@@ -142,7 +142,7 @@ export class ChangeFeed {
     return this.cursor !== undefined && this.cursor.first === undefined
   }
 
-  /** One at a time. Throws CursorExpiredError, or another error after which the next pass goes on. */
+  /** Reads up to a new cut; one pass at a time. Throws CursorExpiredError, or another error after which the next pass resumes. */
   async *pass(how: PassOptions): AsyncGenerator<FeedBatch> {
     const { mesh } = this.#parts
     const { want } = how
@@ -205,12 +205,12 @@ export class ChangeFeed {
         if (journal.status.kind === 'open' && !this.#polled.has(journal.key)) void this.#poll(journal, until)
       await requests.changed.unless(written)
     }
-    this.#written.raise() // Ends the timer.
+    this.#written.raise() // Ends the timer of `written`.
   }
 
   /**
-   * The newest records of these names, in their order. Null for those that `unless` leaves out. They come in portions, so that
-   * memory has only one answer of each owner. `found`: those that need no request.
+   * The newest states of `actors`, in that order, with null for those that `how.unless` leaves out. They come in portions, so
+   * that memory holds only one answer of each owner. `found` has the states that are known already, and need no request.
    */
   async *latest(
     actors: readonly ActorKey[],
@@ -249,7 +249,7 @@ export class ChangeFeed {
     this.#statesMs = ANSWER_MS
   }
 
-  /** At least the first. An empty answer says that the owner has too much to send [busy-link-gets-small-answers]. */
+  /** Resolves with at least the first state. Retries while the owner is too busy to send any [busy-link-gets-small-answers]. */
   async #states(owner: BootId, asked: StatesRequest): Promise<readonly (Latest | null)[]> {
     const { clock } = this.#parts
     const until = clock.now() + ANSWER_MS
@@ -290,10 +290,10 @@ export class ChangeFeed {
     return this.#sources
   }
 
-  /** [feed-misses-nothing] */
+  /** Takes a cut that has every change acknowledged so far, and lists the journals to read up to it [feed-misses-nothing]. */
   async #goal(how: PassOptions): Promise<Goal> {
     const { mesh } = this.#parts
-    // The sources rarely change, so their writers are asked while a quorum confirms them.
+    // The sources rarely change, so save a round trip: ask their writers while `catchUp` confirms the registry.
     const guess = mesh.registry && this.#sourcesNow()
     const guessed = this.#tails(guess?.journals ?? [], how)
     guessed.catch(() => {})
@@ -307,7 +307,7 @@ export class ChangeFeed {
     const reach = ({ key, ordinal, status }: JournalEntry): number => {
       const tail = tails.get(key)
       if (tail) return offsetOf(tail.length)
-      // Another open journal may become a source later. What it had of the type until now was copied, or is forgotten.
+      // This open journal is no source, but may become one. Its records of the type so far were copied or are forgotten.
       const written = offsetOf((status.kind === 'open' && status.written) || 0)
       return Math.max(written, Math.min(reachOf(read, ordinal), Number.MAX_SAFE_INTEGER))
     }
@@ -328,7 +328,7 @@ export class ChangeFeed {
     const { read, known } = this.cursor ?? {}
     const tailOf = ({ key: journal, boot, status, ordinal }: JournalEntry): Tail | Promise<Tail> => {
       if (status.kind !== 'open') return { length: status.length, ofType: status.length }
-      // A state that comes with a tail may be older than the cut, and a finite pass cannot follow it with a newer one.
+      // Ask for no states in a finite pass: one that comes with a tail may be older than the cut, and no newer one may follow.
       const from =
         this.hasAllStates && !keepsCut ? blockAt(reachOf(read!, ordinal)) : Number.POSITIVE_INFINITY
       const changes = Number.isFinite(from) ? { from, known: known!, want } : undefined
@@ -338,7 +338,7 @@ export class ChangeFeed {
     return new Map(journals.map(({ key }, n) => [key, tails[n]!]))
   }
 
-  /** [feed-never-goes-back]: only those from the epochs that the registry has after the catch-up. */
+  /** The states in `tails` whose shards are still in the same epoch after the catch-up [feed-never-goes-back]. */
   #statesIn(tails: ReadonlyMap<LogKey, Tail>): Early {
     const { shards } = this.#parts.mesh.registry!
     const early: Early = new Map()
@@ -388,7 +388,7 @@ export class ChangeFeed {
       ...before,
       read: advanced(before.read, unless.cut, ordinal, offsetOf(block, entry + 1)),
     })
-    // A shard may have moved between the catch-up and the writer's answer. Its former owner lacks that record.
+    // A shard may have moved since the catch-up. Catch up again, or we would ask its former owner, which lacks that record.
     if (mentions.some(([actor, epoch]) => (mesh.registry!.shards.of(actor)?.epoch ?? 0) < epoch))
       await mesh.catchUp(ANSWER_MS)
     for (let from = 0; from < mentions.length; from += NAMES_PER_BATCH) {
@@ -403,13 +403,13 @@ export class ChangeFeed {
           const latest = found[n]
           const isEarlier = before.first !== undefined && covers(before.first, changedAt ?? [ordinal, block])
           if (!latest || (isEarlier && !exists(latest) && !isHeld(latest))) return []
-          // A deletion comes once more with its own record, because only a cursor after that outlasts the tombstone.
+          // Never skip the record of a deletion: only a cursor beyond that record stays valid when the tombstone is forgotten.
           if (exists(latest) && latest[0] === incarnation && latest[1] > sequence) ahead.push([actor, latest])
           return [{ actor, latest, cursor: () => this.#lastInCut ?? after(mention) }]
         })
         const cursor = after(some.at(-1)!)
         yield { items, cursor }
-        // Only now, because a reader that has failed in this batch gets it again [feed-misses-nothing].
+        // Advance only after the `yield`, so that a reader that fails in this batch gets it again [feed-misses-nothing].
         this.cursor = cursor
         for (const [actor, [incarnation, sequence]] of ahead)
           if (this.#ahead.size < MOST_AHEAD) this.#ahead.set(actor, [incarnation, sequence])
@@ -418,7 +418,7 @@ export class ChangeFeed {
   }
 }
 
-/** [feed-misses-nothing]: a state may have been read before another journal of its owner got that record. */
+/** Takes the early states for `mentions`, except those older than their mention, which lack a change [feed-misses-nothing]. */
 function take(early: Early, mentions: readonly Mention[]): Map<ActorKey, Latest | null> {
   const taken = new Map<ActorKey, Latest | null>()
   for (const [actor, , incarnation, sequence] of mentions) {

@@ -1,7 +1,7 @@
 // The change feed as an app reads it: one change at a time, through all faults.
 //
-// - [feed-fits-class] A reader that has named a class gets only stored states that this class can use. It waits for one that
-//   is still at an older host, and has its shard moved. It passes over one that cannot be converted, until that is repaired.
+// - [feed-fits-class] A reader that has named a class gets only stored states that this class can use. If a state is still at an
+//   older host, the reader waits and has its shard moved. A state that cannot be converted is skipped until it is repaired.
 
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { type ActorKey, nameOfActor } from '../../../../mesh/ids.ts'
@@ -24,9 +24,9 @@ import { type Cursor, cursorOf, textOfCursor } from './cursor.ts'
 import { feedLoops, onceEach } from './feed-loops.ts'
 import { decodeState, whyStranded } from './feed-service.ts'
 
-/** Without progress for this long, a feed that follows warns, and any other gives up. */
+/** After failures for this long, a feed with `follow` logs a warning, and any other gives up. */
 const PATIENCE_MS = 30_000
-/** Between two passes, so that a busy type is read in batches. */
+/** The pause between two passes, so that a busy type is read in batches. */
 export const PACE_MS = 20
 
 export interface Followed {
@@ -38,7 +38,7 @@ export interface Followed {
 
 export interface SizedChange {
   readonly change: Omit<Change, 'cursor'>
-  /** Of the encoded state. */
+  /** The size of the encoded state. */
   readonly bytes: number
 }
 
@@ -51,11 +51,11 @@ interface Reading {
 /** One reader of a feed, pass by pass. */
 export interface ChangeReader {
   readonly feed: Pick<ChangeFeed, 'hasAllStates' | 'progress' | 'end'>
-  /** That after the last complete pass. */
+  /** The cursor after the last complete pass. */
   readonly cursor: string
-  /** All changes from before it began, each with the cursor after it. */
+  /** Yields all changes from before the pass began, each with the cursor after it. */
   pass(how: Reading): AsyncGenerator<SizedChange & Pick<Change, 'cursor'>>
-  /** The present states of these actors, whether they have changed or not, without those that cannot be converted. Makes one attempt. */
+  /** The present states of these actors, changed or not, except those that cannot be converted. Does not retry. */
   present(actors: readonly ActorKey[]): AsyncGenerator<SizedChange>
   /** Resolves when another pass may bring something. */
   changed(): Promise<void>
@@ -63,7 +63,7 @@ export interface ChangeReader {
 
 /** For a reader in an attached process, whose finite pass may have begun at another holder [finite-pass-keeps-cut]. */
 export interface RelayedPass {
-  /** Is set before the first change. If it is given, the options must have the cursor of the last change. */
+  /** Set before the first change is yielded. To resume a pass, give its `end`, and the cursor of its last change as `after`. */
   end: PassEnd | undefined
 }
 
@@ -147,8 +147,8 @@ export function readerOf(
     },
     changed: () => feed.changed(),
     async *pass(how) {
-      // The last item of a pass gets its final cursor, with which compaction causes no repeats. In a finite pass, that
-      // item comes a second time, and `onceEach` joins the two.
+      // Hold each item back, so that the last one gets the pass's final cursor, with which compaction causes no repeats. A finite
+      // pass yields each item at once and the last one again, and `onceEach` joins those two.
       let held: FeedItem | undefined
       for await (const item of wholePass(parts, type, how, () => usableItems(how))) {
         const due = how.follow ? held : item
@@ -180,19 +180,19 @@ export function refuseInTransaction(): void {
   )
 }
 
-/** After a catch-up. Throws UnknownTypeError. */
+/** Throws UnknownTypeError if no host has ever had the type. Catch up with the registry first. */
 export function checkKnown({ mesh }: Pick<QueryParts, 'mesh'>, type: string): void {
   if (!mesh.registry!.shards.types.has(type))
     throw new UnknownTypeError(`no host has had a class ${type}. "mesh status" shows the types`)
 }
 
-/** Throws if this peer may not see states. `what`: for the error. */
+/** Throws if this peer may not see states. `what` names the operation in the error. */
 export function checkReader({ mesh, checkOpen }: QueryParts, what: string): void {
   checkOpen()
   checkHost(mesh, what)
 }
 
-/** [feed-fits-class]. `own`: the class that the reader has named. Throws or rejects if the state has yet to be converted. */
+/** Whether `own`, the reader's class, can use the state [feed-fits-class]. Throws or rejects if it has yet to be converted. */
 export function isUsable(
   parts: QueryParts,
   own: TypeInfo | undefined,
@@ -207,11 +207,11 @@ export function isUsable(
     throw new Error(
       `the states of ${own.name} are being taken back, and ${actor} has version ${version} at present`,
     )
-  // Decoding the state throws for those.
+  // Let a newer or an oversized state through: the caller throws a better error when it decodes the state.
   if (version > own.version || bytes.length === 0) return true
   const isHosted = types.find(own.name)?.type === own.type
   if (isHosted && content.owner === mesh.boot && version === own.version) return true
-  // The older class of an attached process, whose constructor cannot be asked for its fields.
+  // `own` is the older class of an attached process, whose constructor cannot be asked for its fields.
   if (isHosted && version === own.version && version < types.find(own.name)!.version) return true
   if (shapes.fits(own, { version, fields })) return true
   const shard = mesh.registry!.shards.of(actor)!

@@ -21,14 +21,14 @@ export const blockAt = (offset: number): number => Math.floor(offset / PER_BLOCK
 /** No journal has the ordinal 0. */
 export const NOTHING: Cut = [1, []]
 
-/** The offset up to which the cut has that journal. */
+/** The offset up to which the cut includes the journal `ordinal`: 0 for none of it, and Infinity for all. */
 export const reachOf = ([next, partial]: Cut, ordinal: number): number =>
   ordinal >= next ? 0 : (partial.find(([each]) => each === ordinal)?.[1] ?? Number.POSITIVE_INFINITY)
 
 export const covers = (whole: Cut, [ordinal, block]: Place): boolean =>
   block < blockAt(reachOf(whole, ordinal))
 
-/** On the way from `read` to `goal`, journal by journal: the cut at that offset. */
+/** The cut of a pass from `read` to `goal` that has reached `offset` in the journal `ordinal`, and finished the earlier ones. */
 export const advanced = (read: Cut, goal: Cut, ordinal: number, offset: number): Cut => [
   Math.max(read[0], ordinal + 1),
   [
@@ -40,11 +40,11 @@ export const advanced = (read: Cut, goal: Cut, ordinal: number, offset: number):
 
 export interface Cursor {
   readonly era: string
-  /** The reader has a state that is at least as new as each record in it. */
+  /** For each record within this cut, the reader has a state that is at least as new. */
   readonly known: Cut
-  /** Needs no more reading. It may pass over retired journals, whose copies are still ahead. */
+  /** What needs no more reading. Unlike `known`, this cut may pass over retired journals whose copies are still to be read. */
   readonly read: Cut
-  /** Until the reader has all states: the logs when it began. Earlier deletions mean nothing to it. */
+  /** Until the first pass is complete: the cut when the reader began. The reader need not see deletions before it. */
   readonly first?: Cut | undefined
 }
 
@@ -54,7 +54,7 @@ export function eraOf({ meshId, lostOrdinals, shards }: RegistryState, type: str
   return hash('sha256', `${meshId} ${lostOrdinals.length} ${type} ${resets}`, 'base64url').slice(0, 8)
 }
 
-/** [cursor-expires]. `logs`: all that the mesh has written. */
+/** Throws CursorExpiredError if the cursor cannot be continued [cursor-expires]. `logs` is all that the mesh has written. */
 export function checkCursor(
   { era, known, read, first = known }: Cursor,
   registry: RegistryState,

@@ -26,7 +26,7 @@ export function feedLoops(type: string, options: ChangesOptions, open: OpenFeed)
   return { [Symbol.asyncIterator]: () => loop(type, options, open) }
 }
 
-/** [finite-pass-names-once]. It reads ahead, so that the last change has the cursor of the end even if only repeats follow it. */
+/** Drops repeated names [finite-pass-names-once]. Reads one ahead, so the last change gets the cursor of the repeats after it. */
 export function onceEach(next: NextChange): NextChange {
   const seen = new Set<string>()
   let held: Change | undefined

@@ -1,9 +1,9 @@
-// Answers the requests of the change feed (change-feed.ts): as the writer of a journal, as its replica, and as the owner of
-// a name. None of them starts an actor. But an owner converts an old state before it shows it, so that all readers see the same one.
+// Answers the requests of the change feed (change-feed.ts): as the writer of a journal, as its replica, and as the owner of an
+// actor. No request starts an actor. But an owner converts an old state before it shows it, so all readers see the same.
 //
 // - [full-answer-makes-nothing] Once an answer is full, no further state is encoded for it, and no further rows are made.
-// - [suspected-rows-are-awaited] An index does not go on without the rows of an actor that is only suspected of ending hosts.
-//   Its pass fails and is repeated, so queries wait, until the state is converted after the pause or has met another crash.
+// - [suspected-rows-are-awaited] An index does not go on without the rows of an actor that is only suspected of crashing hosts.
+//   The index's pass fails and is repeated, so queries wait, until the state is converted after the pause or crashes again.
 
 import { decode, decodeUser, encode } from '../../../../checkpoint/records/codec.ts'
 import { isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
@@ -61,46 +61,46 @@ import { type UnsentAnswer, UnsentAnswers } from './unsent-answers.ts'
 /** Decoding the headers in this many bytes or blocks takes a few milliseconds. */
 const SCAN_BYTES = 512 * 1024
 const SCAN_BLOCKS = 256
-/** Their size is not known before, so only a few states are loaded at a time, and fewer after large ones. */
+/** The sizes of states are not known before, so only a few are loaded at a time, and fewer after large ones. */
 const LOADS_AT_A_TIME = 32
 /** An answer ends at this size, and the reader asks again for the other names. */
 const ANSWER_BYTES = 4 * 1024 * 1024
-/** In the background, fewer are, because calls wait behind them. */
+/** Background work loads fewer states at a time, because calls wait behind these loads. */
 const BACKGROUND_LOADS = 8
-/** States that take longer do not come with a tail, whose reader would give up. It asks for them, with more patience. */
+/** A tail waits only this long for its states, or its reader would time out. The reader then asks for them with `STATES`. */
 const TAIL_STATES_MS = 500
 /** Loading a state costs as much as indexing this many actors. */
 const LOAD_COST = 3
 
 /** What an owner says about an actor that exists. */
 export interface Content {
-  /** That of the state. */
+  /** The version of the state. */
   readonly version: number
-  /** Its bytes are empty if no frame can carry them. */
+  /** The encoded state. Its bytes are empty if it is too large for a frame. */
   readonly state?:
     | readonly [state: Uint8Array, fields: readonly string[], init?: Uint8Array | undefined]
     | undefined
-  /** For each index that was asked for. Null if the owner's class lacks it. */
+  /** One entry for each index that was asked for. Null if the owner's class lacks that index. */
   readonly rows?: readonly (ActorRows | null)[] | undefined
-  /** With `rows`: a hash of the state's version and fields. If it changes, other keys are due to a release. */
+  /** With `rows`: a hash of the state's version and fields. If the hash changes, a release is the cause of any new keys. */
   readonly shape?: number | undefined
   /** Without `rows`: the boot that has answered as the owner. The shard may have another one by now. */
   readonly owner?: string | undefined
   /** Why the state does not have the shape of the owner's class. */
   readonly unfit?: string | undefined
-  /** With `unfit`, for `rows`: its last change may be only the mark of [skipped-state-returns]. */
+  /** With `unfit`, for `rows`: the state's last change may be only the mark that it was skipped [skipped-state-returns]. */
   readonly isSkipped?: boolean | undefined
-  /** For a `read`: to the reader's older version, by the owner's `downgrade`. */
+  /** The owner has converted the state: for a migration, or by `downgrade` for a `read` of an older version. */
   readonly wasConverted?: boolean | undefined
 }
 
-/** A name's newest record. Without content, it has no actor. `committed` comes with a `read` and with `rows` (watches/recent-commits.ts). */
+/** An actor's newest record; no `content` means no actor. A `read` and `rows` get `committed` (watches/recent-commits.ts). */
 export type Latest = readonly [
   incarnation: number,
   sequence: number,
   content?: Content | undefined,
   committed?: number,
-  /** With `rows`: the actor is prepared, and its content is from before these moves (held-rows.ts). */
+  /** With `rows`: the row moves of a transaction that the actor has prepared. `content` lacks them (held-rows.ts). */
   held?: RowMoves | undefined,
 ]
 
@@ -123,10 +123,10 @@ const sizeOf = ({ state, rows }: Content): number =>
   (state ? state[0].length || ANSWER_BYTES : 0) +
   (rows?.reduce((sum, its) => sum + (its?.[1].length ?? 0), 0) ?? 0)
 
-/** Null stands for a name that was left out. */
+/** Decodes the answer to `STATES`. Null stands for an actor that `unless` has left out. */
 export const decodeStates = (answer: Uint8Array) => answers(decode(answer))
 
-/** For a content with a state. Throws TooLargeError. */
+/** `content` must have a state. Throws TooLargeError if the state was too large to be sent. */
 export function decodeState({ makeRef, limits }: QueryParts, actor: ActorKey, content: Content): Stored {
   const [state, fields, init] = content.state!
   if (state.length > 0)
@@ -137,20 +137,20 @@ export function decodeState({ makeRef, limits }: QueryParts, actor: ActorKey, co
 }
 
 /**
- * Why no host can take that dedicated shard; otherwise empty. That may last for weeks, as while the only peer with a GPU is away. So
- * if its state is old, passes, indexes and feeds treat it as unfit, and do not wait for it.
+ * Why no host can take this dedicated shard; otherwise empty. That may last for weeks, as while the only peer with a GPU is away.
+ * So migrations, indexes and feeds treat an old state in such a shard as unfit, and do not wait for it.
  */
 export const whyStranded = ({ mesh }: QueryParts, { key, owner }: ShardEntry): string =>
   owner === null && !isHashed(key) ? mesh.whyNoOwner(key) : ''
 
-/** Undefined if this store lacks the blocks. */
+/** Reads the mentions in the first requested blocks from this peer's store. Undefined if the store lacks them. */
 export async function scan(parts: QueryParts, asked: ScanRequest): Promise<Scanned | undefined> {
   const { journal, from, to } = asked
   const blocks = await parts.store.read(journal, from, Math.min(to, from + SCAN_BLOCKS), SCAN_BYTES)
   return blocks.length === 0 ? undefined : scannedIn(parts, asked, blocks)
 }
 
-/** `blocks`: the first of those that were asked for. */
+/** The answer to a `SCAN`, made of `blocks`, which are the first of the requested ones. */
 export function scannedIn(
   { mesh }: QueryParts,
   { type, from }: ScanRequest,
@@ -164,21 +164,21 @@ export function scannedIn(
 
 type Sized = Stored & { readonly bytes: number }
 
-/** The part of a request that is loaded at one time. */
+/** The actors of a request whose states are loaded at the same time. */
 interface Wave extends StatesRequest {
-  /** The bytes that each of its states may have. */
+  /** The assumed size of each state, in bytes. */
   readonly expected: number
-  /** The bytes of its largest state or content so far. */
+  /** The bytes of the wave's largest state or content so far. */
   largest: number
   /** The bytes that the answer can still take. */
   room: number
-  /** Only for a read. */
+  /** Flow control for the reader's link. Set only for a `read`. */
   readonly unsent: UnsentAnswer | undefined
-  /** The actors that have found no room. */
+  /** The actors for which the answer had no room. */
   readonly left: Set<ActorKey>
 }
 
-/** For an actor with about so many bytes [full-answer-makes-nothing], [busy-link-gets-small-answers]. */
+/** Whether the answer lacks room for `bytes` of this actor [full-answer-makes-nothing], [busy-link-gets-small-answers]. */
 function isLeftOut(wave: Wave, key: ActorKey, bytes: number): boolean {
   const { room, actors, left, unsent } = wave
   if (room <= 0 && key !== actors[0]![0]) left.add(key)
@@ -196,12 +196,12 @@ function addTo(wave: Wave, content: Content): Content {
 }
 
 export class FeedService {
-  /** Those of the current boot. */
+  /** The tails of the journals that the current boot writes. */
   tails: JournalTails | undefined
-  /** By type: the bytes that its next state may have. It halves with each wave of smaller ones. */
+  /** By type: the assumed size of its next state. The estimate halves with each wave of smaller states. */
   readonly #expected = new Map<string, number>()
   readonly #parts: QueryParts
-  /** For the sleeping actors of all requests. */
+  /** Limits the memory for loading sleeping actors, across all requests. */
   readonly #loads: ByteSemaphore
 
   constructor(parts: QueryParts) {
@@ -211,7 +211,7 @@ export class FeedService {
     mesh.answer(TAIL, (asked) => this.#tail(asked))
     mesh.answer(SCAN, async (asked) => (await scan(parts, asked)) ?? refuse('does not hold these blocks'))
     const reads = new UnsentAnswers(parts)
-    // A feed has only one request at a time.
+    // Only a `read` needs flow control: a feed has just one request in flight.
     mesh.answer(STATES, (asked, from) =>
       asked.want.kind === 'read'
         ? reads.make(from, (unsent) => this.#states(asked, unsent))
@@ -237,7 +237,7 @@ export class FeedService {
     return { ...found, mentions, states: await this.#statesWith(mentions, changes) }
   }
 
-  /** Saves the reader a round trip. A writer is usually still the owner of the actors that it has just changed. */
+  /** Adds the mentioned states to a tail, to save a round trip. A writer usually still owns the actors that it has changed. */
   async #statesWith(
     mentions: readonly Mention[],
     { known, want }: NonNullable<TailRequest['changes']>,
@@ -298,7 +298,7 @@ export class FeedService {
     return encode(found)
   }
 
-  /** [feed-never-goes-back]: the owner in an epoch has all records up to it. Without an owner, the segments have. */
+  /** Asks the owner in `epoch`, which has all records [feed-never-goes-back]. Without an owner, reads the shard's segments. */
   async #lookUp(key: ActorKey, epoch: number, asked: Wave): Promise<Latest | null> {
     const { mesh, reader, makeRef } = this.#parts
     const shard = mesh.registry?.shards.of(key)
@@ -320,12 +320,12 @@ export class FeedService {
     return this.#read(resident, asked, undefined, resolved)
   }
 
-  /** In a deployment, a reader may have an index that the class here lacks. */
+  /** Whether the answer may feed an index. During a deployment, the reader may have an index that the class here lacks. */
   #showsRows(key: ActorKey, { want }: Wave): boolean {
     return want.kind === 'rows' || indexesOf(this.#parts.types.find(typeOfActor(key))).length > 0
   }
 
-  /** [prepared-keys-hold-index], [reads-wait-for-outcome] */
+  /** Runs `work` after any prepared transaction that the reader must see [prepared-keys-hold-index], [reads-wait-for-outcome]. */
   #withResident<Result>(
     key: ActorKey,
     asked: Wave,
@@ -338,7 +338,7 @@ export class FeedService {
       : host.withResident(key, work)
   }
 
-  /** `instead`: the state to show, if that is not the one in the actor's newest record. */
+  /** Like `#readState`, but adds `committed` and the prepared moves. `instead` replaces the state of the newest record. */
   async #read(
     resident: Resident,
     asked: Wave,
@@ -354,7 +354,7 @@ export class FeedService {
     const moves = resident.activation?.log.now?.taskQueue.prepared?.moves
     const held = moves && rowMoves(decode(moves))
     const latest = await this.#readState({ ...resident, last }, asked, conversion, image ?? instead)
-    // After a conversion, the state was read again.
+    // After a conversion, `#readState` has called `#read` again, which has added both fields already.
     if (latest === null || latest[3] !== undefined) return latest
     return [latest[0], latest[1], latest[2], committed, held]
   }
@@ -368,7 +368,11 @@ export class FeedService {
     const { key, shard, last, written, activation } = resident
     const log = activation?.log.now
     if (last === undefined) return [0, 0]
-    if (conversion === undefined && log?.durable === log?.sequence && this.#comesAnyway(resident, asked))
+    if (
+      conversion === undefined &&
+      log?.durable === log?.sequence &&
+      this.#isElsewhereInPass(resident, asked)
+    )
       return null
     const { incarnation, sequence, absence } = last
     const { reader, makeRef, types, shapes, mesh } = this.#parts
@@ -383,7 +387,7 @@ export class FeedService {
     const stored = absence ? undefined : (instead ?? log ?? (await this.#loads.run(asked.expected, load)))
     if (stored && !log && !instead && kind === 'read') reader.records.keepState(key, written!, stored)
     if (stored !== undefined && conversion === undefined && this.#needsConversion(resident, stored, asked)) {
-      // A new index would write every state again, and leave no room for the deletions that free the disk.
+      // Converting for a new index would write every state again, and leave no room for the deletions that free the disk.
       if (asked.isBackground && mesh.quota.isExhausted) throw mesh.quota.error()
       const { host } = this.#parts.hosting()
       const { conversion: made } = await host.withResident(key, (now) =>
@@ -396,13 +400,13 @@ export class FeedService {
     if (stored && whyNoHost && !(await shapes.canUse(types.find(typeOfActor(key))!, key, stored)))
       unfit = `it has no host that could convert its state: ${whyNoHost}`
     if (stored && isLeftOut(asked, key, stored.bytes)) return null
-    // The state is taken first, because a busy actor always has a record that is not acknowledged yet.
+    // Take the state before waiting: a busy actor always has a newer record that is not acknowledged yet.
     const taken = stored && this.#contentOf(resident, stored, asked, unfit)
     const [content] = await Promise.all([taken, log?.whenDurable(sequence)]) // [durable-before-output]
     return content ? [incarnation, sequence, content] : [incarnation, sequence]
   }
 
-  /** The state of a sleeping actor, if it is in memory as the reader wants it. */
+  /** The encoded state of a sleeping actor, if the cache has it in a version that the reader can use. */
   #cached({ key, shard, written }: Resident, asked: Wave): Content | undefined {
     const { reader, shapes, types, mesh } = this.#parts
     const { want } = asked
@@ -415,7 +419,7 @@ export class FeedService {
       : { version, state: [state, fields, init], owner: mesh.boot }
   }
 
-  /** [converted-once]. During a downgrade, only the pass converts. */
+  /** Whether to convert and store the state before showing it [converted-once]. In a downgrade, only the migration converts. */
   #needsConversion({ key, shard, activation }: Resident, stored: Stored, { want }: Wave): boolean {
     const { types, shapes, mesh } = this.#parts
     if (want.kind === 'stored' || shard.owner === null || activation?.live) return false
@@ -434,7 +438,7 @@ export class FeedService {
     if (shard.owner === null) return refuse(`does not have the shard of ${key} at present`)
     const { conversion, bytes } = await hosting().host.convert(resident, false)
     asked.largest = Math.max(asked.largest, bytes)
-    if (conversion === 'converted') void mesh.background.spend('migration', 1, bytes) // The next wave waits for it.
+    if (conversion === 'converted') void mesh.background.spend('migration', 1, bytes) // The next wave waits for the budget.
     if (absence) return [incarnation, sequence]
     const { version } = types.find(typeOfActor(key))!
     const outcome =
@@ -444,15 +448,15 @@ export class FeedService {
     return [incarnation, sequence, { version, ...outcome }]
   }
 
-  /** Whether the reader meets the name's newest record elsewhere in its pass. */
-  #comesAnyway({ journal, written }: Resident, { unless }: StatesRequest): boolean {
+  /** Whether the reader meets the actor's newest record elsewhere in its pass, so that the state need not be sent now. */
+  #isElsewhereInPass({ journal, written }: Resident, { unless }: StatesRequest): boolean {
     const ordinal = journal && this.#parts.mesh.registry!.journals.get(journal)?.ordinal
     const block = written?.blocks.at(-1)
     if (unless === undefined || ordinal === undefined || block === undefined) return false
     return covers(unless.cut, [ordinal, block]) && (ordinal !== unless.at[0] || block >= unless.at[1])
   }
 
-  /** Reads the state at once, before its next change. */
+  /** Makes the answer for one actor. Reads `stored` synchronously, because a live actor's next change may alter it in place. */
   #contentOf(
     resident: Resident,
     stored: Sized,
@@ -464,7 +468,7 @@ export class FeedService {
     const { want } = asked
     const { version } = stored
     const isReadable = (host: Able): boolean => versionAt(host, typeOfActor(key)) >= version
-    // As after a rollback without a downgrade. The index must not wait for that.
+    // Happens after a rollback without a downgrade. Report the state as unfit, or the index would wait for a host.
     if (
       want.kind === 'rows' &&
       shard.owner === null &&
@@ -472,14 +476,14 @@ export class FeedService {
     )
       return { version, unfit: `no running host has a class for its version, ${version}` }
     const info = shard.owner === null ? undefined : types.find(typeOfActor(key))
-    // Until the older release has replaced this one, its indexes go on with the states that were taken back. Its feeds
-    // wait, because a copy would keep what they gave [feed-fits-class].
+    // During a downgrade, this newer release goes on making rows from the states that were taken back. But its feeds wait,
+    // because a reader's copy would keep whatever state it got [feed-fits-class].
     const isTakenBack =
       info !== undefined &&
       stored.version < info.version &&
       downgradeTarget(mesh.registry!, info.name, info.version) !== undefined
     const older = want.kind === 'read' && unfit === undefined ? (want.version ?? version) : version
-    // During a deployment, the pages of the former release go on.
+    // Downgrade the state for an older reader, so that the former release keeps serving its pages during a deployment.
     if (older < version && version === info?.version && info.type.downgrade) {
       try {
         const back = shapes.downgraded(info, key, stored, older)
@@ -506,7 +510,7 @@ export class FeedService {
     )
   }
 
-  /** `info`: the class that makes the rows. */
+  /** Encodes the state, or makes its rows with the class `info`, and counts the bytes in `wave`. */
   #describe(
     { key }: Resident,
     info: TypeInfo | undefined,

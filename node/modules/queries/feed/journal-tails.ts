@@ -8,7 +8,7 @@ import type { HostParts } from '../../../kernel/host/residents.ts'
 import { Signal } from '../../../ports/timing.ts'
 import type { Mention, Tail } from '../query-requests.ts'
 
-/** An index without queries reads twice a second. This many take about 200 kB. */
+/** The mentions that a tail keeps at least, about 200 kB. Enough for an idle index, which reads twice a second. */
 const LEAST_MENTIONS = 2048
 
 type Entry = Pick<RecordPart, 'actor' | 'epoch' | 'incarnation' | 'sequence' | 'part' | 'parts' | 'tags'>
@@ -25,7 +25,7 @@ export function mentionsIn(type: string, block: number, entries: readonly Entry[
   return mentions
 }
 
-/** Leaves out those that a later one of the same actor follows. */
+/** Keeps only the last mention of each actor. */
 export function lastOfEach(mentions: readonly Mention[]): readonly Mention[] {
   const last = new Map(mentions.map((mention) => [mention[0], mention]))
   return mentions.filter((mention) => last.get(mention[0]) === mention)
@@ -35,7 +35,7 @@ class RecentRecords {
   readonly #type: string
   /** Oldest first. */
   #mentions: Mention[] = []
-  /** It knows all blocks from this one on. */
+  /** `#mentions` is complete from this block on. */
   #from: number
 
   constructor(type: string, from: number) {
@@ -51,7 +51,7 @@ class RecentRecords {
     this.#mentions = this.#mentions.slice(-LEAST_MENTIONS)
   }
 
-  /** The last record of each actor from that block on. Undefined if that is too long ago. */
+  /** The last record of each actor from `block` on. Undefined if some of those mentions were dropped. */
   since(block: number): readonly Mention[] | undefined {
     if (block < this.#from) return undefined
     return lastOfEach(this.#mentions.slice(this.#mentions.findLastIndex((mention) => mention[4] < block) + 1))
@@ -112,7 +112,7 @@ export class JournalTails implements HostModule {
   #tailOf(journal: LogKey, type: string): TypeTail {
     let types = this.#byJournal.get(journal)
     if (types === undefined) {
-      // Only once `tail` refuses the journal. Otherwise a reader would hear that it has no records of the type.
+      // Forget only journals that `tail` refuses. Otherwise a reader would be told that one has no records of the type.
       for (const key of this.#byJournal.keys())
         if (this.#parts.journals.acknowledged(key) === undefined) this.#byJournal.delete(key)
       types = new Map()

@@ -1,13 +1,13 @@
 // Flow control for the answers to reads of states and rows. Their requests are tiny, so hundreds arrive at once. If each got
 // its megabyte, the answers would wait in the link until their readers had given up and asked again.
 //
-// - [busy-link-gets-small-answers] No large answer is made while those that are being made, and what waits for the reader's
-//   link, have `readBytes`. The reader asks again after a pause, which costs nobody memory.
+// - [busy-link-gets-small-answers] No large answer is made while the answers being made and the queue of the reader's link add up
+//   to `readBytes`. The reader asks again after a pause, which costs nobody memory.
 
 import type { PeerId } from '../../../../mesh/ids.ts'
 import type { QueryParts } from '../parts.ts'
 
-/** An ordinary page, which is never put off. */
+/** The size of an ordinary page. A smaller answer is never put off. */
 const SMALL_BYTES = 64 * 1024
 
 /** One answer, while it is being made. */
@@ -18,7 +18,7 @@ export interface UnsentAnswer {
 
 type Parts = Pick<QueryParts, 'mesh' | 'limits'>
 
-/** [busy-link-gets-small-answers]. `unsent`: the bytes that are about to join the link's queue. */
+/** Whether the link has room for `bytes` more, after the `unsent` bytes of other answers [busy-link-gets-small-answers]. */
 export const maySend = ({ mesh, limits }: Parts, to: PeerId, bytes: number, unsent = 0): boolean =>
   bytes < SMALL_BYTES || unsent + mesh.queued(to) < limits.readBytes
 
@@ -36,7 +36,7 @@ export class UnsentAnswers {
       return await work({
         hasRoomFor: (bytes) => maySend(this.#parts, to, own + bytes, this.#bytes - own),
         add: (bytes) => {
-          if (isOver) return // Another of its states has failed.
+          if (isOver) return // The request has already failed for another of its states.
           own += bytes
           this.#bytes += bytes
         },

@@ -5,10 +5,11 @@
 // last old host has given up its shards, one owner begins a *pass*. That is a reader of the change feed, which asks each
 // owner to convert its actors instead of sending them. Its cursor is in the registry, so another owner goes on after a crash.
 //
+// A pass that has left unfit states runs again when a host has restarted, perhaps with a repaired class, when an actor that had
+// no host has got one, and when all listed unfit actors were repaired or deleted.
+//
 // - [pass-has-one-goal] A pass counts for one *goal*: the version and the fields of the owners' classes. If that changes,
 //   as in the middle of a deployment, another pass begins. If it does not, no state is read.
-// - [unfit-states-are-retried] A pass that has left unfit states runs again when a host has restarted, perhaps with a
-//   repaired class, when an actor that had no host has got one, and when all those with a notice were repaired or deleted.
 // - [quarantine-only-delays] Crashes during a conversion quarantine its actor, which is usually innocent. So it gets another
 //   attempt after its first pause. A migration lists it and goes on meanwhile; a downgrade waits. If that attempt meets
 //   a crash, too, it stays listed.
@@ -57,16 +58,16 @@ import { SHAPE } from '../query-requests.ts'
 import { compareUnique } from '../rows/index-hosts.ts'
 import { someStates } from './some-states.ts'
 
-/** Changes of the registry within this time share one look. */
-const LOOK_MS = 10
+/** Changes of the registry within this time cause only one `#review`. */
+const REVIEW_MS = 10
 /** How often the progress goes into the registry. After a crash, about this much work is done again. */
 const SAVE_MS = 1000
-/** A move may have been refused, or found no host. */
+/** How soon shards are moved again, because a move may have been refused, or have found no host. */
 const MOVE_AGAIN_MS = 1000
 const POLL_MS = 50
 /** How often quarantined states are tried. */
 const QUARANTINE_MS = 5000
-/** Failures for this long are no failover. */
+/** Failures that last this long are more than a failover, and get a warning. */
 const PATIENCE_MS = 30_000
 /** Actors whose constructors are tried for the fields of a class. One is enough, unless its state is unfit. */
 const WITNESSES = 4
@@ -78,41 +79,41 @@ const digest = (text: string): string => hash('sha256', text, 'base64url').slice
 export class Migrator {
   readonly #parts: QueryParts
   readonly #types: readonly TypeInfo[]
-  readonly #look: Sweep
+  readonly #reviews: Sweep
   readonly #retry: Debounce
-  /** By boot and type: the digest of the fields of its class, which never changes. */
+  /** By boot and type: the digest of the class's fields, which never changes during a boot. */
   readonly #shapes = new Map<BootId, Map<string, string>>()
-  /** On a new machine, finding a state waits for the inventory of all cold segments. Each repeat of the request joins that. */
+  /** The running `#learnShape` of each type, which repeated requests share. On a new machine, it waits for all inventories. */
   readonly #learning = new Map<string, Promise<string>>()
-  /** The types that this peer works on. True while that has no failure to wait for. */
+  /** The types that this peer is migrating. The value is false while the pass keeps failing, and so waits for a peer. */
   readonly #running = new Map<string, boolean>()
-  #isLookDue = false
+  #isReviewDue = false
 
   constructor(parts: QueryParts) {
     this.#parts = parts
     this.#types = parts.types.all.filter(({ name }) => !isReserved(name))
-    this.#look = new Sweep(parts.clock, LOOK_MS, () => this.#lookNow())
+    this.#reviews = new Sweep(parts.clock, REVIEW_MS, () => this.#review())
     this.#retry = new Debounce(parts.clock, QUARANTINE_MS, () => void this.#retryQuarantined())
     parts.mesh.answer(SHAPE, ({ type }) => this.#shapeAt(parts.mesh.boot, type))
   }
 
   /** Whether a pass runs here or may be about to, and does not wait for a peer. */
   get isBusy(): boolean {
-    return this.#isLookDue || [...this.#running.values()].includes(true)
+    return this.#isReviewDue || [...this.#running.values()].includes(true)
   }
 
   registryChanged(): void {
     if (this.#types.length === 0 || this.#parts.closed()) return
-    this.#isLookDue = true
-    this.#look.ask()
+    this.#isReviewDue = true
+    this.#reviews.ask()
   }
 
   stop(): void {
-    this.#look.stop()
+    this.#reviews.stop()
     this.#retry.stop()
   }
 
-  /** False if the balancer could take the shard to a host from which it would have to come back. */
+  /** False if the balancer could move the shard to a host from which `#moveShards` would have to bring it back. */
   mayMove(shard: ActorKey): boolean {
     const registry = this.#parts.mesh.registry!
     const type = typeOfActor(shard)
@@ -128,7 +129,7 @@ export class Migrator {
     checkHost(mesh, 'migrating a type')
     await mesh.catchUp()
     checkKnown(this.#parts, type)
-    if (options.to !== undefined) await this.#aimAt(type, options.to)
+    if (options.to !== undefined) await this.#setTargetVersion(type, options.to)
     for (; ; await sleep(clock, POLL_MS)) {
       checkOpen()
       if (options.signal?.aborted)
@@ -140,7 +141,7 @@ export class Migrator {
       if (liveHostsOf(mesh.registry!, type).length === 0)
         throw new MeshUnavailableError(`no running host has the class ${type}. Start one`)
       const status = migrationOf(mesh.registry!, type)
-      if (status === undefined) continue // Its shards wait for an owner.
+      if (status === undefined) continue // The type's shards have no owner yet.
       if (options.to !== undefined && status.version > options.to && status.phase !== 'waiting')
         throw new BadInputError(
           `the downgrade of ${type} was undone, and its states get version ${status.version}`,
@@ -149,7 +150,7 @@ export class Migrator {
     }
   }
 
-  async #aimAt(type: string, to: number): Promise<void> {
+  async #setTargetVersion(type: string, to: number): Promise<void> {
     const { mesh } = this.#parts
     const hosts = liveHostsOf(mesh.registry!, type)
     const newestOf = (some: readonly PeerEntry[]) => Math.max(0, ...some.map((host) => versionAt(host, type)))
@@ -171,20 +172,20 @@ export class Migrator {
     await mesh.command({ kind: 'downgrade', type, ...(to < newest && { to }) })
   }
 
-  #lookNow(): void {
+  #review(): void {
     const { mesh } = this.#parts
-    this.#isLookDue = false
+    this.#isReviewDue = false
     if (!mesh.admitted) return
     for (const boot of this.#shapes.keys())
       if (mesh.registry!.boots.get(boot)?.status !== 'live') this.#shapes.delete(boot)
     for (const info of this.#types) {
-      this.#steer(info)
+      this.#moveShards(info)
       if (this.#leads(info.name) && !this.#running.has(info.name)) void this.#run(info.name)
       if (this.#quarantined(info.name).length > 0) this.#retry.ask()
     }
   }
 
-  /** Those that a pass has left out, if this peer leads the type. */
+  /** The quarantined actors that a pass has left out. Empty unless this peer leads the type's migration. */
   #quarantined(type: string): readonly ActorKey[] {
     const registry = this.#parts.mesh.registry!
     const paused = quarantinedStarts(registry, type, RELAPSED_LOST)
@@ -192,10 +193,10 @@ export class Migrator {
     return unfitActors(registry, type).flatMap(({ actor }) => (paused.has(actor) ? actor : []))
   }
 
-  /** [quarantine-only-delays] */
+  /** Tries again to convert the quarantined actors [quarantine-only-delays]. */
   async #retryQuarantined(): Promise<void> {
     const how = { want: { kind: 'converted' }, isBackground: true } as const
-    // Its notice stays if that fails, and brings the next attempt.
+    // If a conversion fails, the actor stays listed as unfit in the registry, which brings another attempt.
     for (const { name } of this.#types)
       for (const actor of this.#quarantined(name))
         await new ChangeFeed(this.#parts, name, undefined)
@@ -210,8 +211,8 @@ export class Migrator {
     return !closed() && ownersOf(mesh.registry!, type)[0]?.boot === mesh.boot
   }
 
-  /** Moves the shards here that belong to a host with another class [downgrade-is-final], [shards-follow-unique-index]. */
-  #steer({ name: type, version }: TypeInfo): void {
+  /** Moves this host's shards to a host with the class that they need [downgrade-is-final], [shards-follow-unique-index]. */
+  #moveShards({ name: type, version }: TypeInfo): void {
     const { mesh, elsewhere, clock } = this.#parts
     const registry = mesh.registry!
     const to = downgradeTarget(registry, type, version)
@@ -228,7 +229,7 @@ export class Migrator {
     )
     const moved = own.filter(({ key, epoch, version: needed = 0 }) =>
       to !== undefined && needed > to
-        ? mesh.command({ kind: 'move', shard: key, epoch }).catch(() => {}) // Its hand-over lowers that version.
+        ? mesh.command({ kind: 'move', shard: key, epoch }).catch(() => {}) // The hand-over lowers the shard's version.
         : elsewhere.move({ key, epoch }, isBetter),
     )
     if (moved.length > 0) clock.setTimer(MOVE_AGAIN_MS, () => this.registryChanged())
@@ -264,7 +265,7 @@ export class Migrator {
     this.#running.delete(type)
   }
 
-  /** [pass-has-one-goal]. Undefined if no pass can or has to run. Rejects if an owner does not answer. */
+  /** The goal of the next pass [pass-has-one-goal]. Undefined if none can or has to run. Rejects if an owner does not answer. */
   async #goalOf(type: string): Promise<Goal | undefined> {
     const registry = this.#parts.mesh.registry!
     const owners = ownersOf(registry, type)
@@ -289,7 +290,7 @@ export class Migrator {
     const shape =
       known.get(type) ??
       (await (boot === mesh.boot ? this.#ownShape(type) : requests.ask(boot, SHAPE, { type }, ANSWER_MS)))
-    // The first answer stays, also if a constructor succeeds later. Otherwise two peers would wait for different goals.
+    // Keep the first answer, even if a constructor succeeds later. Otherwise two peers would wait for different goals.
     if (!known.has(type)) known.set(type, shape)
     return known.get(type)!
   }
@@ -301,7 +302,7 @@ export class Migrator {
     return learning
   }
 
-  /** If no constructor succeeds, the boot stands for the shape. So the pass runs, and names those actors. */
+  /** The digest of the class's fields. If no constructor succeeds, the boot stands in, so a pass runs and lists the failures. */
   async #learnShape(type: string): Promise<string> {
     const { types, shapes, mesh } = this.#parts
     const info = types.find(type)!
@@ -319,18 +320,18 @@ export class Migrator {
     if (last?.goal !== goal || !hasEnded(last)) return true
     if (registry.shards.types.get(type)!.downgradeTo !== undefined) return false
     const listed = unfitActors(registry, type).length
-    // [unfit-states-are-retried]
+    // Unfit states get another pass when the hosts have changed, or when all listed ones were repaired.
     return (last.failed + listed > 0 && last.hosts !== hosts) || (last.listed > 0 && listed === 0)
   }
 
-  /** [quarantine-only-delays]. Afterwards, no host may be left that could convert it. */
+  /** A downgrade waits for a quarantined actor, because no host may be left later to convert it [quarantine-only-delays]. */
   #holdsUpDowngrade(actor: ActorKey): boolean {
     const [registry, type] = [this.#parts.mesh.registry!, typeOfActor(actor)]
     const isDowngrade = registry.shards.types.get(type)!.downgradeTo !== undefined
     return isDowngrade && quarantinedStarts(registry, type, RELAPSED_LOST).has(actor)
   }
 
-  /** Returns early if the goal changes, or another owner takes over. */
+  /** Runs or resumes a pass, and saves its progress. Returns early if the goal changes, or another owner takes over. */
   async #pass(type: string, goal: Goal, progressed: () => void): Promise<void> {
     const { mesh, clock, logger } = this.#parts
     const last = migrationIn(mesh.registry!, type)
@@ -339,7 +340,7 @@ export class Migrator {
     const { cursor: start, ...counts } = goesOn ? last : fresh
     const isWanted = async (): Promise<boolean> =>
       (await this.#goalOf(type))?.goal === goal.goal && this.#leads(type)
-    // [older-owner-voids-pass], also if that owner has come and gone within one batch.
+    // The registry drops the pass if an older host owns a shard, even for less than a batch [older-owner-voids-pass].
     const isValid = async (): Promise<boolean> =>
       (await isWanted()) && migrationIn(mesh.registry!, type)?.goal === goal.goal
     const save = async (migration: Migration): Promise<void> => {
@@ -347,7 +348,7 @@ export class Migrator {
         await mesh.command({ kind: 'passed', type, migration })
     }
     const feed = new ChangeFeed(this.#parts, type, start ? cursorOf(start) : undefined)
-    // The feed may give an actor twice, also one from before this part of the pass.
+    // The feed may give an actor twice, even across a resumption, so failures are counted by name.
     const unfit = new Set(
       counts.failed > 0 ? unfitActors(mesh.registry!, type).map(({ actor }) => actor) : [],
     )
@@ -359,7 +360,7 @@ export class Migrator {
       for await (const { items, cursor } of feed.pass({ want: { kind: 'converted' } })) {
         const contents = items.flatMap(({ latest: [, , content] }) => content ?? [])
         if (!(await isValid())) return
-        // Its shard was at a host with an older class for a moment.
+        // The actor's shard was at a host with an older class for a moment.
         if (contents.some(({ version, unfit }) => version < goal.version && unfit === undefined))
           throw new Error('a state was not converted')
         if (items.some(({ actor, latest }) => latest[2]?.unfit && this.#holdsUpDowngrade(actor)))
@@ -381,7 +382,7 @@ export class Migrator {
       else if (at !== (start ?? '')) await save({ ...counts, cursor: at })
       throw error
     }
-    if (counts.failed > 0) await mesh.catchUp(ANSWER_MS) // for the owners' notices
+    if (counts.failed > 0) await mesh.catchUp(ANSWER_MS) // to see the unfit actors that the owners have listed
     const { read, converted, failed } = counts
     await save({ ...counts, progress: 1, listed: Math.min(failed, unfitActors(mesh.registry!, type).length) })
     if (converted + failed > 0)

@@ -6,7 +6,7 @@ import { ChangeFeed } from '../feed/change-feed.ts'
 import { decodeState } from '../feed/feed-service.ts'
 import type { QueryParts } from '../parts.ts'
 
-/** Those of the first `limit` names. */
+/** The stored states of the type's first `limit` actors, by name. */
 export async function* someStates(
   parts: QueryParts,
   type: string,

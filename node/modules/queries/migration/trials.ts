@@ -2,8 +2,8 @@
 // prefer the older class. So nothing would fail until the last good host has gone. Instead, a host that is asked whether it
 // is ready tries its classes on some stored states, and stores nothing. `mesh check` does that with all of them.
 //
-// - [own-class-is-judged] Only a failure of its own class makes a host unready. Otherwise the repaired release could not be
-//   rolled out while the broken one still runs.
+// Only a failure of its own class makes a host unready. Otherwise a repaired release could not be rolled out while the broken one
+// still runs.
 
 import { type ActorKey, actorKey } from '../../../../mesh/ids.ts'
 import { failsBroadly, liveHostsOf, migrationOf } from '../../../../mesh/registry/migrations.ts'
@@ -29,9 +29,9 @@ export interface Verdict {
 }
 
 interface Trial {
-  /** Undefined until there is a verdict. Empty if that is good. */
+  /** Why the class fails. Empty if it does not, and undefined until there is a verdict. */
   why: string | undefined
-  /** The first states have passed, which need not be tried again. */
+  /** The class has passed on the first states, so they need not be tried again. */
   hasPassed: boolean
   isRunning: boolean
   at: number
@@ -54,12 +54,12 @@ export class Trials {
     )
   }
 
-  /** As far as they are known. Asking begins the trials that are due. */
+  /** The types whose trials have failed or are still running. Also begins the trials that are due. */
   verdicts(): readonly Verdict[] {
     return this.#verdictsOf([...this.#trials])
   }
 
-  /** The bad ones. Asking renews them, but begins no first trial. */
+  /** The types whose trials have failed. Also renews those trials, but begins no first one. */
   failures(): readonly Verdict[] {
     return this.#verdictsOf([...this.#trials].filter(([, { why }]) => why))
   }
@@ -76,7 +76,7 @@ export class Trials {
     })
   }
 
-  /** False if there is nothing to try, or the only host runs the real thing on all states anyway. */
+  /** Whether a trial is needed. False if no state is old, or if the only host converts all states anyway. */
   #meetsOldStates(info: TypeInfo): boolean {
     const { name, version } = info
     const registry = this.#parts.mesh.registry!
@@ -100,13 +100,13 @@ export class Trials {
       trial.hasPassed = first === ''
       trial.why = first || (this.#failsInMesh(info) ? await this.#judgeFailed(info) : '')
     } catch {
-      // A host has not answered. The next question begins another trial.
+      // A host has not answered. The next call of `verdicts` begins another trial.
     }
     trial.isRunning = false
     trial.at = this.#parts.clock.now()
   }
 
-  /** [own-class-is-judged] */
+  /** Tries this host's class on the actors that fail in the mesh, because another release may be to blame for them. */
   async #judgeFailed(info: TypeInfo): Promise<string> {
     const { unfit = [] } = migrationOf(this.#parts.mesh.registry!, info.name) ?? {}
     const names = await this.#indexes.failedNames(info.name)
@@ -129,7 +129,7 @@ export class Trials {
     const reasons: string[] = []
     let tried = 0
     for await (const [actor, stored] of states) {
-      if (stored.version > info.version) continue // In a rollback, a command converts those.
+      if (stored.version > info.version) continue // In a rollback, a downgrade converts the newer states.
       tried++
       const why = await this.#whyUnfit(info, actor, stored)
       if (why !== undefined) reasons.push(`${actor}: ${why}`)

@@ -13,7 +13,7 @@ import { type QueryParts, RETRY_MS } from '../parts.ts'
 
 type Parts = Pick<QueryParts, 'clock' | 'turns'>
 
-/** Resolves with a result, or with the reason for another attempt. Rejects only if no later one can succeed. */
+/** Resolves with a result, or with the reason for another attempt. Rejects only if no later attempt can succeed. */
 type Attempt<Result> = () => Promise<Result | string>
 
 interface Read<Result> {
@@ -21,11 +21,11 @@ interface Read<Result> {
   readonly title: string
   readonly options: QueryOptions
   readonly attempt: Attempt<Result>
-  /** False for a result that may get better. It may also throw. */
+  /** Returns false if a result may still get better, which causes another attempt. It may throw to give up. */
   readonly isFinal?: (result: Result, waitedMs: number) => boolean
 }
 
-/** Rejects with MESH_UNAVAILABLE after `timeoutMs`, and with CALL_CANCELLED. */
+/** Repeats `read.attempt` until it has a result. Rejects with MESH_UNAVAILABLE after `timeoutMs`, and with CALL_CANCELLED. */
 export function persist<Result extends object>(parts: Parts, read: Read<Result>): Promise<Result> {
   // If a method passes the error on, it must not say that the method's own call was not executed.
   const result = attempts(parts, read).catch((error: unknown) =>
@@ -43,7 +43,7 @@ async function attempts<Result extends object>(
   const signal = anySignal(options.signal, scope?.signal)
   const cancelled = (): Error =>
     new CallCancelledError(`the query of ${title} was cancelled`, { executed: 'no' })
-  await scope?.pass() // The calls before this one are durable then, so the read sees them.
+  await scope?.pass() // The method's earlier calls are durable after this, so the read sees them.
   let last: Result | string = 'no peer has answered in time'
   for (const pause = new Backoff(...RETRY_MS); ; await sleep(clock, pause.next())) {
     const leftMs = Math.max(0, since + timeoutMs - clock.now())

@@ -45,7 +45,7 @@ import { attemptStates, watchedStates } from './state-reads.ts'
 const REST_MS = 20
 const REST_PER_COST = 4
 
-/** `by`: the boot of its replica. That has caught up with the registry for it. */
+/** `by` is the boot of the replica, which has caught up with the registry for this answer. */
 type Answer = QueryAnswer & { readonly by?: BootId }
 /** The answer of the replica that is furthest ahead, or why none has answered. */
 type Attempt = Answer | string
@@ -70,9 +70,10 @@ export class IndexClient implements InvokeIndex {
     const [transaction, reading] = [currentScope()?.transaction, currentReading()]
     if (transaction) return transaction.waitFor(this.#selectIn(transaction, selection, options))
     if (reading === undefined) return this.#resultOf(await this.#query(selection, options))
-    const { bytes } = await this.#own(
-      reading.read(this.#parts.indexInput(this.name.type, this.name.index, selection)),
-    )
+    // If a method passes the error on, it must not say that the method's own call was not executed.
+    const { bytes } = await reading
+      .read(this.#parts.indexInput(this.name.type, this.name.index, selection))
+      .catch((error: unknown) => Promise.reject(about(parseActorKey(this.#title), error)))
     return decodeUser(bytes, this.#parts.makeRef)
   }
 
@@ -96,7 +97,7 @@ export class IndexClient implements InvokeIndex {
     return this.#resultOf(answer)
   }
 
-  /** The order is no part of the encoded result, or a watch would take each answer for a change. */
+  /** Decodes the result. A page's cursor gets `orders` only here: within the result, a watch would take them for a change. */
   #resultOf({ result, orders = [], isReordered }: QueryAnswer): unknown {
     if (isReordered)
       throw new CursorExpiredError(
@@ -161,11 +162,6 @@ export class IndexClient implements InvokeIndex {
     return pageWithStates(selection, { type, shapes: this.#parts.shapes, index: declared, read })
   }
 
-  /** If a method passes the error on, it must not say that the method's own call was not executed. */
-  #own<Result>(work: Promise<Result>): Promise<Result> {
-    return work.catch((error: unknown) => Promise.reject(about(parseActorKey(this.#title), error)))
-  }
-
   #notReady({ why }: QueryAnswer): Error {
     return new IndexNotReadyError(`${this.#title} is not ready: ${why}`)
   }
@@ -220,7 +216,7 @@ export class IndexClient implements InvokeIndex {
     throw noSuchIndex(type, index, [...new Set(names)])
   }
 
-  /** Each request waits at its replica for another result than the last. */
+  /** Follows a selection by long polling: the replica holds each request until its result differs from the last one. */
   follow(
     selection: Selection,
     listener: (state: WatchState<unknown>) => void,
@@ -244,7 +240,7 @@ export class IndexClient implements InvokeIndex {
 
     const step = async (): Promise<void> => {
       const awaited = awaitingFresh.length
-      // Only an answer proves that a value is fresh, so the replica must not hold the request then.
+      // Send no `seen` if somebody awaits `fresh`, or after a failure: the replica must then answer at once.
       const seen = awaited > 0 || failed !== '' ? '' : (state.position ?? '')
       const asking = this.#attempt({ selection, watch: { id, seen }, cut }, relay?.onCost)
       const attempt = await (seen === '' ? asking : readers.waiting(interrupt.unless(asking)))

@@ -27,7 +27,7 @@ import { indexesOf } from '../rows/indexes.ts'
 import { earlier, later } from '../rows/selection.ts'
 
 const DEFAULT_ROWS = 100
-/** More than a key and a name take. */
+/** The longest cursor of a page. More than a key and a name can take. */
 const AFTER_CHARACTERS = 8192
 const RANGE = { prefix: true, prefixes: true, gt: true, gte: true, lt: true, lte: true }
 export const RANGE_NAMES = Object.keys(RANGE)
@@ -92,7 +92,7 @@ export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): I
     get: async (key) => {
       const prefix = partsOf(key) as readonly KeyPart[]
       if (prefix.length === 0) throw new BadInputError('get needs a key, and the list is empty')
-      // With a second row, the replica notices a unique value that is just changing hands.
+      // Ask for two rows, so that the replica notices a unique value that is just changing hands.
       return (await page({ prefix, limit: 2 })).rows[0]
     },
     count: async (range = {}) => (await invoke.select(countOf(range), options)) as number,
@@ -116,12 +116,12 @@ export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): I
 
 type Range = Pick<Selection, 'prefixes' | 'from' | 'to' | 'types'>
 
-/** For the range of a gateway's list, which `where` names. Throws BadInputError. */
+/** Checks the range of a gateway's list. `where` names the list in the BadInputError. */
 export const checkRange = (range: IndexRange, where: string): void =>
   void rangeOf(range, { ...RANGE, reverse: true }, where)
 
 function rangeOf(range: IndexRange, known: object, where = 'query'): Range {
-  // A promise that nobody has awaited has no bounds, so it would stand for all rows.
+  // A promise that the app forgot to await has no bounds, so it would select all rows.
   if (Object.prototype.toString.call(range) !== '[object Object]')
     throw new BadInputError("a query is a plain object, such as { prefix: ['ada'] }")
   checkNames(range, known, where)
@@ -136,7 +136,7 @@ function rangeOf(range: IndexRange, known: object, where = 'query'): Range {
   if (gt !== undefined) from = later(from, bound(gt) + BEYOND)
   if (lt !== undefined) to = bound(lt)
   if (lte !== undefined) to = earlier(to, bound(lte) + BEYOND)
-  // All numbers sort before all dates. But who asks for what is older than a date does not mean all rows with a number.
+  // Keep to the type of the bounds. All numbers sort before all dates, but "older than this date" does not mean numbers.
   const types = typesOf({ gt, gte, lt, lte })
   if (types[0] !== undefined) {
     from = later(from, spanOf(types[0]).from)
@@ -217,13 +217,13 @@ function pagingOf(query: IndexQuery): Pick<Selection, 'reverse' | 'limit' | 'aft
   return { reverse, limit, after, orders }
 }
 
-/** The `next` of a page, from the position of its last row and the names of the order in which it was read. */
+/** The `next` of a page, made of the position of its last row and the IDs of the replica's order of rows. */
 export const pageCursor = (last: Position, orders: readonly number[]): string =>
   Buffer.from(encode([last, orders])).toString('base64url')
 
 const cursorFields = tuple<[Position, readonly number[]]>(position, orderNames)
 
-/** The reverse. Undefined unless it is the `next` of a page. */
+/** Decodes a {@link pageCursor}. Undefined if `after` is none. */
 export function lastRowOf(after: unknown): readonly [last: Position, orders: readonly number[]] | undefined {
   try {
     if (typeof after !== 'string' || after.length > AFTER_CHARACTERS) return undefined

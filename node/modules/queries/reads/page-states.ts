@@ -4,8 +4,8 @@
 // "closed". So the reader runs the index function on each state. If that gives other rows within the page, they replace the old
 // ones. If it gives none, the page is read again, so that it stays full.
 //
-// A row may also differ because a release has changed the function. That shows when the row comes back with the same record of its
-// actor. It then stays, as it would without states.
+// A row may also differ because a release has changed the function. That shows when a second read gives the same row and the same
+// record of its actor. The row then stays, as it would in a page without states.
 //
 // - [states-fit-rows] The index has, or is about to have, each row of the page for the state beside it.
 
@@ -18,7 +18,7 @@ import type { IndexInfo } from '../rows/indexes.ts'
 import { placeIn } from '../rows/selection.ts'
 import type { ReadState } from './state-reads.ts'
 
-/** After that, a page is shorter than it could be. */
+/** How often a page is read at most. After that, it is returned with fewer rows than it could have. */
 const MOST_READS = 3
 
 /** With the text by which it sorts in its page. */
@@ -29,7 +29,7 @@ export interface PageSource {
   readonly shapes: Shapes
   /** Undefined if this peer's class lacks the index. */
   readonly index: IndexInfo | undefined
-  /** Each is at least as new as the one before. */
+  /** Reads the page and its states. Each result is at least as new as the one before. */
   readonly read: () => Promise<readonly [IndexPage, states: ReadonlyMap<string, ReadState>]>
 }
 
@@ -65,7 +65,7 @@ function rowsOf(
   return entries instanceof Map ? Array.from(entries.values(), ([key, value]) => ({ name, key, value })) : []
 }
 
-/** No more than there were, so that the page keeps its limit. Those that were there come first. */
+/** Returns `made`, cut to the length of `stored` so that the page keeps its limit. Rows at a stored place are preferred. */
 function inPlaceOf(stored: readonly Placed[], made: readonly Placed[]): readonly Placed[] {
   if (made.length <= stored.length) return made
   const places = new Set(stored.map(([place]) => place))

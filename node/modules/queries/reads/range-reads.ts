@@ -12,7 +12,7 @@
 //                                        find a after Bob's mark: no ◀──────── validates, aborts, and runs again
 //     commits ◀───────────────────────── b was aborted: yes
 //
-// - [mark-before-read] A host answers with its mark when all earlier changes are durable. So the index has each change, or the log has.
+// - [mark-before-read] A host gives its mark when all earlier changes are durable. So each change is in the index or in the log.
 // - [ranges-validate-after-prepare] A transaction's own moves are in the logs before it validates. So of two that write into each
 //   other's ranges, at least one finds the other.
 // - [older-awaits-younger] A validation that finds only younger transactions waits for their outcomes. Otherwise both could abort.
@@ -46,11 +46,10 @@ import {
   type UnmovedRequest,
 } from '../query-requests.ts'
 import { encodeEntries, entriesIn, storedEntries } from '../rows/index-entries.ts'
-import type { Entries, IndexInfo } from '../rows/indexes.ts'
-import { indexesOf } from '../rows/indexes.ts'
+import { type Entries, type IndexInfo, indexesOf } from '../rows/indexes.ts'
 import { ANY_ROW, affects } from '../rows/selection.ts'
 
-/** Of the log of one type. A transaction whose mark has dropped out of the log runs again. */
+/** The size of one type's `MoveLog`. A transaction whose mark has dropped out of the log runs again. */
 const MOST_LOG_BYTES = 8 * 1024 * 1024
 /** About the memory of a move beside its keys. */
 const MOVE_BYTES = 256
@@ -59,7 +58,7 @@ interface LoggedMove {
   readonly position: number
   readonly name: string
   readonly moves: RowMoves
-  /** Set if an attempt has only prepared the change. */
+  /** Set if a transaction's attempt has only prepared the change, and may still abort. */
   readonly prepared: { readonly attempt: Attempt; readonly isAborted: Promise<boolean> } | undefined
   readonly bytes: number
   /** On the monotonic clock. */
@@ -72,13 +71,13 @@ interface MoveLog {
   /** No move from this position on is missing. */
   completeFrom: number
   bytes: number
-  /** By then, every transaction with a mark has ended. */
+  /** When every transaction with a mark has ended, so that the log can go. */
   neededUntil: number
 }
 
 const bootDigests = new WeakMap<RegistryState, string>()
 
-/** [same-hosts-throughout]. It also changes if actors of the type have vanished without a record. */
+/** A digest that changes when a peer starts or ends [same-hosts-throughout], or actors of the type vanish without a record. */
 function membershipOf(registry: RegistryState, type: string): string {
   if (!bootDigests.has(registry)) {
     const boots = Array.from(registry.boots.values(), ({ boot, status }) => `${boot} ${status}`)
@@ -96,7 +95,7 @@ export class RangeReads implements Ranges {
   readonly #parts: QueryParts
   /** By type, while transactions read its indexes. Changes of other types cost nothing. */
   readonly #logs = new Map<string, MoveLog>()
-  /** That of the next move, of any type. */
+  /** The position of the next move. All types share this counter. */
   #position = 0
 
   constructor(parts: QueryParts) {
@@ -138,7 +137,7 @@ export class RangeReads implements Ranges {
 
   // At a host
 
-  /** Throws IndexNotReadyError. */
+  /** The entries of `actor` in a transaction's tentative state, for the index that `table` names. Throws IndexNotReadyError. */
   rowsOf(
     actor: ActorKey,
     table: Uint8Array,
@@ -177,7 +176,7 @@ export class RangeReads implements Ranges {
 
   observe(actor: ActorKey, log: ActorLog, isConversion = false): (() => void) | undefined {
     if (this.#logs.size === 0 || this.#logOf(typeOfActor(actor)) === undefined) return undefined
-    if (log.taskQueue.prepared?.moves) return undefined // They were added at the prepare.
+    if (log.taskQueue.prepared?.moves) return undefined // `prepared` has logged these moves already.
     if (!isConversion && log.version !== this.#parts.types.find(typeOfActor(actor))?.version)
       return () => this.replaced(actor)
     const before = log.absence || log.isBeingCreated ? undefined : log.state
@@ -220,7 +219,7 @@ export class RangeReads implements Ranges {
     // Which changes are logged depends on the indexes of the other hosts (`hasAllIndexes`).
     if (boot !== mesh.boot || membership !== membershipOf(mesh.registry!, type))
       throw new Error('knows of other peers at present')
-    // An earlier log of the type has given only lower marks.
+    // A new log starts above all marks that an earlier log of the type has given, so those fail their validation.
     const log = this.#logOf(type) ?? {
       moves: new Set(),
       completeFrom: ++this.#position,
@@ -253,10 +252,10 @@ export class RangeReads implements Ranges {
 // Which rows a change moves. Only the transactions that have read such a row conflict with the change, and only the queries that
 // select one wait for it while it is prepared (held-rows.ts).
 
-/** Of one index. A change that moves more counts as moving all rows, so that prepared entries and logs stay small. */
+/** The most keys that are listed for one index. More count as moving all rows, so that prepared entries and logs stay small. */
 const MOST_KEYS = 1000
 
-/** Gives the moves that lead to a state. They are undefined if no host has an index in which a row moves. */
+/** Returns the moves that lead to the state `after`. Undefined if no row moves in any host's indexes. */
 type MovesTo = (after: object | undefined) => RowMoves | undefined
 
 /**
@@ -287,9 +286,9 @@ function movesFrom(
   }
 }
 
-/** Empty if the moves are unknown, or too many. */
+/** The moves in one index, as a list of one. Empty if they are unknown or too many, which means that any row may move. */
 function movesIn({ name, definition }: IndexInfo, had: Entries | Error, has: Entries | Error): IndexMoves[] {
-  if (has instanceof Error) return [[name, definition, [], []]] // [unfit-keeps-rows]
+  if (has instanceof Error) return [[name, definition, [], []]] // the old rows stay [unfit-keeps-rows]
   if (had instanceof Error) return []
   const isUpdated = (key: string): boolean => {
     const [old, next] = [had.get(key)![1], has.get(key)![1]]

@@ -23,7 +23,7 @@ import { NAMES_PER_BATCH } from '../query-requests.ts'
 import { persist } from './attempts.ts'
 import { namesIn } from './index-ref.ts'
 
-/** Decoding and sending a state takes about this long, and each of its bytes that much more. */
+/** The cost that is charged for decoding and sending a state: a fixed part, and a part for each byte. */
 const COST_MS = { state: 0.02, byte: 0.00002 }
 
 export interface ReadState {
@@ -31,7 +31,7 @@ export interface ReadState {
   readonly state: object | undefined
   /** Why the state cannot be converted to the shape of its class, and what to do. */
   readonly unfit: string | undefined
-  /** Names the actor's newest record. */
+  /** Identifies the actor's newest record, so that two reads can be compared. */
   readonly record: string
   /** Tells which transactions the state has (watches/recent-commits.ts). */
   readonly committed?: number
@@ -153,7 +153,7 @@ async function fetch(
 const unusable = (actor: ActorKey, why: string): Error =>
   new ActorUnavailableError(`the state of ${actor} ${why}`, `its state ${why}`, 0, { executed: 'no' })
 
-/** Throws for a newer state that its host does not try to take back, because all others are like that, too. */
+/** Why `own` cannot use the state, if so. Throws for a newer state without a `downgrade`, because all others are alike. */
 function whyUnfit(actor: ActorKey, { version, unfit }: Content, own: TypeInfo): string | undefined {
   if (version <= own.version) return unfit && `${unfit}. "mesh actors migrate ${own.name}" says what to do`
   const advice = 'Read it at a peer with the newer class'

@@ -20,7 +20,7 @@ export interface WatchedState {
   readonly followed: Followed
   readonly actor: ActorKey
   readonly cut: number | undefined
-  /** Gives another value whenever the actor may have changed. */
+  /** Begins a watch that gets a new value whenever the actor may have changed. */
   readonly followChanges: (listener: Listener) => FollowedInput
 }
 
@@ -28,7 +28,7 @@ export interface WatchedState {
 const whyToWait = (error: unknown): string | Promise<never> =>
   error instanceof ActorUnavailableError ? error.message : Promise.reject(error)
 
-/** Its values are `{ state, unfit }`. */
+/** Follows one stored state. The listener's values are `{ state, unfit }`. */
 export function followState(
   parts: QueryParts,
   { followed, actor, cut, followChanges }: WatchedState,
@@ -38,7 +38,7 @@ export function followState(
   const { clock, readers } = parts
   const awaitingFresh: (() => void)[] = []
   let state: WatchState<unknown> = NOT_BEGUN
-  /** The last that the owner has said, and its value when the newest state was asked for. */
+  /** `heard` is the last state of `followChanges`. `loaded` is the value that it had when the newest read began. */
   let heard: WatchState<unknown> = NOT_BEGUN
   let loaded: unknown
   let phase: 'idle' | 'loading' | 'stopped' = 'idle'

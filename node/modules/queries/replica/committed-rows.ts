@@ -3,23 +3,23 @@
 import type { ActorKey } from '../../../../mesh/ids.ts'
 import type { FeedItem } from '../feed/change-feed.ts'
 
-/** A cut is read for a few seconds. */
+/** How long an actor stays in `#actors`. A cut is read for only a few seconds. */
 const KEEP_MS = 10_000
 const MOST_ACTORS = 10_000
 
 export class CommittedRows {
-  /** As for one actor, it rises with each transaction [committed-always-rises]. */
+  /** Like the `committed` of one actor, this number rises with each transaction in the rows [committed-always-rises]. */
   committed = 0
-  /** Defined while rows of a transaction are being written. A read beside that may have some of them. */
+  /** Set while the rows of a transaction are being written. A concurrent read may see only some of them. */
   writing: Promise<unknown> | undefined
   /** Oldest first. */
   readonly #actors = new Map<ActorKey, readonly [committed: number, notedAt: number]>()
-  /** No lower than `committed` of all other actors. */
+  /** No lower than the `committed` of any actor that is not in `#actors`. */
   #forgotten = 0
   /** The last write has failed, so the next one may bring rows of transactions that are counted already. */
   #isHalfWritten = false
 
-  /** Runs `write`, which stores the rows of these actors. `now`: the monotonic clock. */
+  /** Runs `write`, which stores the rows of `items`, and counts their transactions. `now` is on the monotonic clock. */
   async write(items: readonly FeedItem[], now: number, write: () => Promise<void>): Promise<void> {
     for (const [actor, [committed, notedAt]] of this.#actors) {
       if (notedAt + KEEP_MS > now && this.#actors.size < MOST_ACTORS) break
@@ -55,7 +55,7 @@ export class CommittedRows {
     this.committed = Math.max(this.committed + 1, stamp)
   }
 
-  /** The actors that may have a transaction which that cut lacks. Undefined if that is not known any more. */
+  /** The actors that may have a transaction which `cut` lacks. Undefined if some of them are forgotten. */
   after(cut: number): readonly ActorKey[] | undefined {
     if (cut <= this.#forgotten) return undefined
     return [...this.#actors].flatMap(([actor, [committed]]) => (committed >= cut ? actor : []))

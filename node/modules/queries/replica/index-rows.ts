@@ -1,13 +1,13 @@
-// The rows of one index, as one query reads them. What it reads is what the query is said to cost.
+// The rows of one index, as one query reads them. The reads add up to the cost that is charged for the query.
 
 import type { Row, SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
 import { BEYOND } from '../rows/index-keys.ts'
 import type { Span } from '../rows/selection.ts'
 
-/** These are estimates. The clock would count all that a busy peer does while it waits for the table. */
+/** Estimates, because a clock would count all that a busy peer does while the query waits for the table. */
 const COST_MS = { range: 0.05, row: 0.001 }
 
-/** Ranges that a query reads at once. More would keep the journals from the threads that they share with the table. */
+/** The ranges that a query reads at once. More would take from the journals the threads that they share with the table. */
 export const RANGES_AT_ONCE = 16
 
 /** A row that a query sees in another way than the table has it. Without bytes, it is gone. */
@@ -31,7 +31,7 @@ export class IndexRows {
     this.#start = start
   }
 
-  /** The same without the overlay. */
+  /** These rows without the overlay. */
   get stored(): IndexRows {
     return this.#overlay.length === 0 ? this : new IndexRows(this.#table, this.#start)
   }
@@ -45,7 +45,7 @@ export class IndexRows {
     return this.#overlay.filter(({ row }) => prefix + from <= row && row < prefix + to)
   }
 
-  /** The first rows of a span under that prefix, by their rests. */
+  /** The first rows of a span under `prefix`. Their keys are returned without that prefix. */
   async read(prefix: string, { from, to }: Span, limit: number, reverse = false): Promise<readonly Row[]> {
     if (from >= to) return []
     const start = this.#start + prefix
@@ -61,7 +61,7 @@ export class IndexRows {
     return [...merged].sort(([a], [b]) => (a < b === reverse ? 1 : -1)).slice(0, limit)
   }
 
-  /** It may stop counting the stored rows at `enough`. */
+  /** Counts the rows of a span under `prefix`. May stop counting the stored rows at `enough`. */
   async count(prefix: string, { from, to }: Span, enough?: number): Promise<number> {
     if (from >= to) return 0
     const start = this.#start + prefix

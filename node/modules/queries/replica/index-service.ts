@@ -1,17 +1,16 @@
 // The index replicas of this peer: builds those that it should have, drops the others, and answers queries.
 //
-// - [query-catches-up] A query is answered after a pass of the change feed that began after it had arrived.
-// - [index-is-whole] An index does not answer while it lacks the entries of a sound actor, or its function has never worked
-//   for most. A few unfit states stop nobody else.
+// - [query-catches-up] A query is answered only after a pass of the change feed that began after the query had arrived.
+// - [index-is-whole] An index does not answer while it lacks the entries of a sound actor, or while its function has never worked
+//   for most actors. A few unfit states do not stop the queries for the others.
 // - [one-function-per-claim] A unique key is free only if all rows are from the definition that has made the key.
-// - [unknown-key-may-be-any] Nor is a key free while an actor has failed whose rows are from another definition, or whose
-//   unfit state has no rows, or is ahead of them. Its old key says nothing about its new one, so other actors take no values
-//   until it is repaired. Both rules also hold for a range that a transaction reads.
+// - [unknown-key-may-be-any] Nor is a key free while a failed actor's keys are unknown: its rows are from another definition, or
+//   its unfit state has no rows, or has changed since they were made. Other actors take no values until that actor is repaired.
+//   This rule and the one before also hold for a range that a transaction reads.
 // - [reordered-cursor-is-refused] A page continues only from one with the same order of rows. A release changes the keys of
 //   each replica at another time, so a cursor names that order.
 // - [duplicates-are-shown] Actors that share a key of a unique index are named in its status and in the log.
 // - [large-pages-take-turns] Queries read only so many bytes of rows at a time, and a waiting watch holds none.
-// - [drop-after-successors] A host that is no longer chosen keeps its replicas until the chosen ones are ready.
 
 import { hash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
@@ -42,8 +41,7 @@ import {
 } from '../query-requests.ts'
 import { preparedIn, rowsWithKey } from '../rows/held-rows.ts'
 import { chosenHosts, definitionAt } from '../rows/index-hosts.ts'
-import type { IndexInfo } from '../rows/indexes.ts'
-import { indexesOf } from '../rows/indexes.ts'
+import { type IndexInfo, indexesOf } from '../rows/indexes.ts'
 import { coveredBy } from '../rows/selection.ts'
 import { Arbiter } from '../unique/arbiter.ts'
 import {
@@ -60,11 +58,11 @@ import { type Asked, Indexer, type IndexReplica } from './indexer.ts'
 import { RangeWaiters } from './range-waiters.ts'
 import { rowsAtOnce } from './selected-rows.ts'
 
-/** After the table has failed. */
+/** The pause before the table is opened again after a failure. */
 const AGAIN_MS = 1000
 /** How often a host that is not chosen looks whether it can drop its replicas. */
 const SPARE_MS = 60_000
-/** About 1 kB each. */
+/** The most watches that wait here. Each takes about 1 kB. */
 const MOST_WATCHES = 100_000
 /** Deleting a row costs this share of indexing an actor. */
 const DELETION = 0.1
@@ -76,20 +74,20 @@ const REPORT_MS = 1000
 /** What a query costs beside its reads of the table. */
 const COST_MS = { query: 0.05, byte: 0.00002 }
 
-/** A replica on this peer. One that is neither ready nor building needs a change of the code, or an operator. */
+/** The status of a replica on this peer. A replica that is neither ready nor building needs new code, or an operator. */
 export interface ReplicaStatus extends Pick<IndexStatus, 'ready' | 'progress' | 'rows' | 'why'> {
   readonly type: string
   readonly title: string
   readonly isBuilding: boolean
-  /** Its actors, those among them whose rows cannot be made, and those whose rows are from another definition. */
+  /** The actors in the index, those whose rows cannot be made, and those whose rows are from another definition. */
   readonly actors: number
   readonly failed: number
   readonly outdated: number
-  /** The first that has failed, with the reason. Empty if there is none. */
+  /** The first actor that has failed, with the reason. Empty if there is none. */
   readonly failure: string
   /** So many fail that the release is to blame, and not the states. */
   readonly failsBroadly: boolean
-  /** Its rows are being compared with their states. It serves meanwhile. */
+  /** The rows are being compared with their states (verifier.ts). The replica serves meanwhile. */
   readonly isVerifying: boolean
 }
 
@@ -107,11 +105,11 @@ const UNOPENED = {
   isVerifying: false,
 }
 
-/** [index-is-whole] */
+/** Whether no actor's rows are unknown, and at most half of the actors have never had rows [index-is-whole]. */
 const isWhole = (stored: StoredIndex): boolean =>
   stored.makers[UNKNOWN] === undefined && stored.lacking <= actorsIn(stored) / 2
 
-/** Empty if it is ready. */
+/** Empty if the replica is ready. */
 function whyNotReady({ indexer, stored }: IndexReplica): string {
   const { isServing, progress, problem } = indexer!
   const unknown = stored.makers[UNKNOWN]
@@ -131,10 +129,8 @@ const whyInDoubt = ({ failure }: IndexReplica, actors: number): string =>
 
 /** Empty if a transaction may rely on the rows [one-function-per-claim], [unknown-key-may-be-any]. */
 function whyKeysAreUncertain(replica: IndexReplica, definition: string): string {
-  const [outdated, doubtful] = [
-    outdatedIn(replica.stored, definition),
-    doubtfulIn(replica.stored, definition),
-  ]
+  const outdated = outdatedIn(replica.stored, definition)
+  const doubtful = doubtfulIn(replica.stored, definition)
   if (outdated > 0) return hasOtherVersion(outdated)
   return doubtful > 0 ? whyInDoubt(replica, doubtful) : ''
 }
@@ -148,15 +144,15 @@ export class IndexService {
   /** By type, and by name. A host has all indexes of a type, or none. */
   readonly #replicas = new Map<string, Map<string, IndexReplica>>()
   readonly #dropping = new Set<Promise<unknown>>()
-  /** By the ID of a watch: ends its request. */
-  readonly #held = new Map<string, () => void>()
-  readonly #again: Debounce
+  /** By the ID of a watch: ends the request that `#longPoll` is holding for it. */
+  readonly #longPolls = new Map<string, () => void>()
+  readonly #reload: Debounce
   readonly #spare: Debounce
   readonly #report: Debounce
-  /** [large-pages-take-turns] */
+  /** Limits the bytes of rows that queries read at a time [large-pages-take-turns]. */
   readonly #reads: ByteSemaphore
   #table: IndexTable | undefined
-  /** Counts the names for an order of rows that were made here. */
+  /** Counts the IDs for orders of rows (`StoredIndex.orders`) that this boot has made. */
   #orders = 0
   #isLoaded = false
   #wasStopped = false
@@ -166,7 +162,7 @@ export class IndexService {
     this.#sorted = sorted
     this.#reads = new ByteSemaphore(parts.limits.readBytes)
     this.#types = parts.types.all.filter((info) => indexesOf(info).length > 0)
-    this.#again = new Debounce(parts.clock, AGAIN_MS, () => void this.#load())
+    this.#reload = new Debounce(parts.clock, AGAIN_MS, () => void this.#load())
     this.#spare = new Debounce(parts.clock, SPARE_MS, () => void this.#dropSpare())
     this.#report = new Debounce(parts.clock, REPORT_MS, () => void this.#reportDuplicates())
     parts.mesh.answer(QUERY, (asked, from) => this.#answer(asked, from))
@@ -181,17 +177,12 @@ export class IndexService {
       )
     return [...this.#replicas].flatMap(([type, its]) =>
       Array.from(its.values(), (replica) => {
-        const {
-          info: { title, definition },
-          stored,
-          indexer,
-          failure,
-        } = replica
+        const { info, stored, indexer, failure } = replica
         const { isServing, isStuck, progress, isVerifying } = indexer!
         const [actors, failed] = [actorsIn(stored), failedIn(stored)]
         return {
           type,
-          title,
+          title: info.title,
           ready: isWhole(stored) && isServing,
           why: whyNotReady(replica),
           failure: failure ? `${type}/${failure[0]}: ${failure[1]}` : '',
@@ -200,7 +191,7 @@ export class IndexService {
           rows: stored.rows,
           actors,
           failed,
-          outdated: outdatedIn(stored, definition),
+          outdated: outdatedIn(stored, info.definition),
           failsBroadly: failsBroadly(failed, actors),
           isVerifying,
         }
@@ -229,7 +220,7 @@ export class IndexService {
     return failures.flat().map(([name]) => name)
   }
 
-  /** Resolves when the replicas that serve have all answered calls, or cannot get them. */
+  /** Resolves when each serving replica has the changes of all answered calls, or has failed to get them. */
   async catchUp(): Promise<void> {
     const serving = this.#all.map(({ indexer }) => indexer!).filter(({ isServing }) => isServing)
     await Promise.allSettled([...new Set(serving)].map((indexer) => indexer.catchUp()))
@@ -270,7 +261,7 @@ export class IndexService {
     this.#wasStopped = true
     this.#isLoaded = false
     this.#table?.end()
-    this.#again.stop()
+    this.#reload.stop()
     this.#spare.stop()
     this.#report.stop()
     for (const { indexer } of this.#all) void indexer!.stop()
@@ -285,9 +276,9 @@ export class IndexService {
       if (closed()) return
       logger.warn({ err }, 'the table of index rows has failed. It is made again from the logs')
       this.stop()
-      this.#again.ask()
+      this.#reload.ask()
     }
-    // A former release may have left rows, which no erasure would reach.
+    // Clear a table that has failed. Also clear it if no class has indexes: no erasure would reach a former release's rows.
     const isUseless = this.#table !== undefined || this.#types.length === 0
     const table = new IndexTable(this.#sorted, makeRef, failed, () =>
       hash53(`${mesh.boot} ${this.#orders++}`),
@@ -300,7 +291,7 @@ export class IndexService {
     }
     const found = isUseless ? [] : await table.load().catch(() => undefined)
     if (found === undefined || closed()) return
-    // Of two with one title, the older was about to be dropped.
+    // If two replicas have the same title, the older was about to be dropped.
     const newest = new Map(found.toSorted((a, b) => a.n - b.n).map((stored) => [stored.title, stored]))
     const kept = this.#types.flatMap((info) => indexesOf(info).map(({ title }) => newest.get(title)))
     for (const stored of found) if (!kept.includes(stored)) this.#drop(stored)
@@ -340,7 +331,7 @@ export class IndexService {
     const rest = (rows: number) => this.#parts.mesh.background.spend('backfill', rows * DELETION)
     const dropping: Promise<unknown> = Promise.resolve(after)
       .then(() => table.drop(stored, rest))
-      .catch(() => {}) // The whole table is cleared, or the next start goes on.
+      .catch(() => {}) // After a failure, the whole table is cleared, or the next start finishes the drop.
       .then(() => this.#dropping.delete(dropping))
     this.#dropping.add(dropping)
   }
@@ -352,7 +343,7 @@ export class IndexService {
     )
   }
 
-  /** [drop-after-successors] */
+  /** Drops the replicas for which this host is no longer chosen, but only when those at all chosen hosts are ready. */
   async #dropSpare(): Promise<void> {
     const { mesh, requests } = this.#parts
     for (const type of this.#types) {
@@ -393,10 +384,10 @@ export class IndexService {
     if (selection.limit > MOST_ROWS) throw new Error(`answers with ${MOST_ROWS} rows at most`)
     return watch === undefined || cut !== undefined
       ? this.#read(replica, { selection, transaction, cut }, from)
-      : this.#hold(replica, selection, from, watch)
+      : this.#longPoll(replica, selection, from, watch)
   }
 
-  /** Somebody needs rows that only the newer class can make, of states that only it can convert. Like a new method, that moves shards. */
+  /** Moves the type's shards to hosts that have the index, because only their class can convert the states and make the rows. */
   #fetchShards(type: string, index: string): void {
     const { mesh, elsewhere } = this.#parts
     const registry = mesh.registry!
@@ -421,8 +412,8 @@ export class IndexService {
     return { ...status, why: `${why}. Change the class, or else change or delete them: ${first}` }
   }
 
-  /** For a replica that does not serve. One that has all rows, as after a restart, is only unavailable, and its askers wait. */
-  async #unbuilt(replica: IndexReplica): Promise<IndexStatus> {
+  /** The status of a replica that does not serve. Throws if it has all rows, as after a restart, so that its askers retry. */
+  async #notServing(replica: IndexReplica): Promise<IndexStatus> {
     const status = { ...(await this.#statusOf(replica)), ready: false }
     if (status.progress === 1 && isWhole(replica.stored))
       throw new Error(`has all rows, but ${status.why || 'has just caught up'}`)
@@ -431,12 +422,10 @@ export class IndexService {
 
   async #fullStatusOf(replica: IndexReplica): Promise<IndexStatus> {
     const { stored, info, indexer } = replica
-    if (indexer!.isServing && failedIn(stored) > 0) await indexer!.catchUp() // They may have been repaired.
+    if (indexer!.isServing && failedIn(stored) > 0) await indexer!.catchUp() // The failed actors may have been repaired.
     const duplicates = await this.#duplicatesIn(replica)
-    const failures = (await this.#table!.stuck(stored, '', SHOWN_FAILURES)).map(([name, why]) => ({
-      name,
-      why,
-    }))
+    const stuck = await this.#table!.stuck(stored, '', SHOWN_FAILURES)
+    const failures = stuck.map(([name, why]) => ({ name, why }))
     const [failed, outdated] = [failedIn(stored), outdatedIn(stored, info.definition)]
     return {
       ...(await this.#statusOf(replica)),
@@ -446,7 +435,7 @@ export class IndexService {
     }
   }
 
-  /** `isFresh`: a pass has just ended. */
+  /** Answers a selection. `isFresh`: a pass has just ended, so the first try needs no other. */
   async #read(replica: IndexReplica, asked: Asked, from: PeerId, isFresh = false): Promise<QueryAnswer> {
     const { stored, info } = replica
     const { selection, transaction } = asked
@@ -455,7 +444,7 @@ export class IndexService {
       definition === undefined ? '' : whyKeysAreUncertain(replica, definition)
     const indexer = replica.indexer!
     for (let before: StoredPage | number | undefined, tries = 0; ; tries++) {
-      if (!indexer.isServing) return this.#unbuilt(replica)
+      if (!indexer.isServing) return this.#notServing(replica)
       if (!isFresh || tries > 0 || indexer.problem !== '')
         await indexer
           .catchUp()
@@ -473,7 +462,7 @@ export class IndexService {
       if (!status.ready) return status
       const why = wasUncertain || whyUncertain()
       if (why !== '') return { ...status, ready: false, why }
-      // [reordered-cursor-is-refused]
+      // Refuse a cursor from a page that was read in another order of rows [reordered-cursor-is-refused].
       if (selection.orders?.some((order) => orders.includes(order)) === false)
         return { ...status, isReordered: true }
       const [prepared] = preparedIn(held, info, coveredBy(selection, following)) // [prepared-keys-hold-index]
@@ -481,7 +470,7 @@ export class IndexService {
         throw new Error(
           `waits for the outcome of a transaction that moves the rows of ${JSON.stringify(prepared)}`,
         )
-      // A value may have passed from one actor to another after the cut, and only the second state was that new.
+      // A unique value that changed hands during the pass may show twice, with its old holder's stale row. Read again.
       const isTorn = info.isUnique && hasDoubles(found) && !isDeepStrictEqual(found, before) && tries < 3
       if (wasWhole && !isTorn) return { ...status, ...resultOf(found, costMs), orders, following, committed }
       before = found
@@ -493,7 +482,7 @@ export class IndexService {
     const replica = this.#replicaOf(type, index)
     if (replica.stored.makers[UNKNOWN] !== undefined) this.#fetchShards(type, index)
     if (!replica.indexer!.isServing)
-      return { why: (await this.#unbuilt(replica)).why, holders: [], rivals: [] }
+      return { why: (await this.#notServing(replica)).why, holders: [], rivals: [] }
     replica.arbiter ??= new Arbiter(this.#parts, type, index, {
       catchUp: () => replica.indexer!.catchUp(),
       prepared: (key) => preparedIn(replica.stored.held, replica.info, rowsWithKey(key)),
@@ -512,17 +501,17 @@ export class IndexService {
     const found = await this.#table!.holders(replica.stored, keys, 2)
     if (!replica.indexer!.isServing) throw new Error('has just changed its replica')
     const outdated = Math.max(before, outdatedIn(replica.stored, definition)) // [one-function-per-claim]
-    // [unknown-key-may-be-any]. Such actors keep nobody from a repair who is one of them, or has the values already.
+    // A doubtful actor may hold any key [unknown-key-may-be-any]. Still allow a repair of one, or a repair that keeps its keys.
     const others = Math.max(doubtful, doubtfulIn(replica.stored, definition)) - Number(isDoubtful)
     const mayRepair = isRepair && (isDoubtful || found.every((holders) => holders.includes(name)))
     if (outdated === 0 && others > 0 && !mayRepair) return whyInDoubt(replica, others)
-    // Also if most actors have failed: their repair takes values, too.
+    // Answer even if most actors have failed, because their repairs have to claim values, too.
     if (outdated === 0) return keys.flatMap((key, n) => (found[n]!.length > 0 ? [[key, found[n]!]] : []))
     const { why } = await this.#statusOf(replica)
     return why || hasOtherVersion(outdated)
   }
 
-  /** [duplicates-are-shown]. A value that has just changed hands has two rows, too, but only until the next pass. */
+  /** The actors that share a key [duplicates-are-shown]. Reads twice: a value that just changes hands also has two rows. */
   async #duplicatesIn({ stored, indexer, info }: IndexReplica): Promise<readonly (readonly string[])[]> {
     if (!info.isUnique || !stored.doubled || !indexer!.isServing) return []
     const table = this.#table!
@@ -535,7 +524,7 @@ export class IndexService {
   }
 
   async #reportDuplicates(): Promise<void> {
-    for (const replica of [...this.#replicas.values()].flatMap((its) => [...its.values()])) {
+    for (const replica of this.#all) {
       const { doubled = 0 } = replica.stored
       replica.reported = Math.min(replica.reported ?? 0, doubled)
       if (replica.reported === doubled) continue
@@ -549,14 +538,15 @@ export class IndexService {
     }
   }
 
-  async #hold(
+  async #longPoll(
     replica: IndexReplica,
     selection: Selection,
     from: PeerId,
     { id, seen }: NonNullable<QueryRequest['watch']>,
   ): Promise<QueryAnswer> {
     const { clock } = this.#parts
-    if (this.#held.size >= MOST_WATCHES) throw new Error(`has ${MOST_WATCHES} watches, which is its limit`)
+    if (this.#longPolls.size >= MOST_WATCHES)
+      throw new Error(`has ${MOST_WATCHES} watches, which is its limit`)
     const woken = new Signal(clock)
     let [isChanged, isReplaced] = [false, false]
     const wake = (): void => {
@@ -567,8 +557,8 @@ export class IndexService {
       isReplaced = true
       woken.raise()
     }
-    this.#held.get(id)?.()
-    this.#held.set(id, replace)
+    this.#longPolls.get(id)?.()
+    this.#longPolls.set(id, replace)
     if (replica.waiters.isEmpty) replica.indexer!.hurry()
     const remove = replica.waiters.add({ selection, wake })
     try {
@@ -578,7 +568,7 @@ export class IndexService {
       return isChanged ? await this.#read(replica, { selection }, from, true) : answer
     } finally {
       remove()
-      if (!isReplaced) this.#held.delete(id)
+      if (!isReplaced) this.#longPolls.delete(id)
     }
   }
 }

@@ -41,50 +41,50 @@ import {
   readWhole,
 } from './stored-entries.ts'
 
-/** Rows that are deleted in one write. */
+/** The rows that `drop` deletes in one write. */
 const SWEEP_ROWS = 512
-/** [write-has-few-bytes]. On its way into the table, a tiny entry takes a hundred times its encoded size. */
+/** The entries in one write [write-has-few-bytes]. On its way into the table, a tiny entry takes 100 times its encoded size. */
 export const WRITE_BYTES = 128 * 1024
 const SHARED_ORDERS = MOST_ORDERS - 1
 const NO_ENTRIES = encode([]).slice()
 
 export interface StoredIndex {
   readonly n: number
-  /** Empty once it is dropped. */
+  /** Empty once the replica is dropped. */
   title: string
   cursor: Cursor | undefined
   rows: number
-  /** The bytes of the largest row that it has ever had. */
+  /** The bytes of the largest row that the replica has ever had. */
   largestRow?: number
   /** The number of actors by the maker of their rows: a definition of the index, {@link FAILED} or {@link UNKNOWN}. */
   makers: Readonly<Record<string, number>>
-  /** Those that have failed, and have never had rows. */
+  /** The number of actors that have failed, and have never had rows. */
   lacking: number
-  /** The actors that have failed and may have keys, by their `keptBy`. */
+  /** The number of failed actors that may have keys, by their `Made.keptBy`. */
   keepers: Readonly<Record<string, number>>
-  /** A release has added it to the other indexes of its type. So an actor that has never had rows here has held no value. */
+  /** A release has added this index beside others of its type. So an actor that has never had rows here has held no value. */
   readonly isAdded: boolean
-  /** The keys with several rows. Undefined unless it has been unique. */
+  /** The number of keys with several rows. Undefined if the index has never been unique. */
   doubled: number | undefined
-  /** It has been unique since before its first row, so a key without a number has no rows. */
+  /** The index has been unique since before its first row, so a key without a `k` entry in the table has no rows. */
   countsAllKeys?: boolean
-  /** It is stored with the cursor, because the feed brings a prepared actor only once [rows-with-cursor]. */
+  /** The moves of prepared actors. Stored with the cursor, because the feed brings such an actor only once [rows-with-cursor]. */
   held?: HeldRows | undefined
-  /** The last name that was compared with its state. */
+  /** The last name whose rows the verifier has compared with its state. */
   verified: string
   /**
-   * Names for the order of its rows, which last until a release changes a key [reordered-cursor-is-refused]. The first is its
-   * own. It shares the others with the replicas that are known to have had the same keys.
+   * IDs for the order of the rows, which last until a release changes a key [reordered-cursor-is-refused]. The first is this
+   * replica's own. It shares the others with the replicas that are known to have had the same keys.
    */
   orders: readonly number[]
 }
 
-/** Its state is unfit, or the function throws for it. */
+/** The maker of an actor whose state is unfit, or for which the index function throws. */
 export const FAILED = '!'
-/** Its owner's class lacks the index, and no other can use its state yet. */
+/** The maker of an actor whose owner's class lacks the index, while no other class can use its state yet. */
 export const UNKNOWN = '?'
 
-/** What an actor has in each of some indexes; undefined if it does not exist. `held`: the moves that it has prepared. */
+/** An actor's new entries, one `Made` for each index; undefined if the actor does not exist. `held`: its prepared moves. */
 export type ActorUpdate = readonly [
   name: string,
   made: readonly Made[] | undefined,
@@ -115,7 +115,7 @@ interface OpenIndex {
 export const actorsIn = ({ makers }: StoredIndex): number =>
   Object.values(makers).reduce((sum, count) => sum + count, 0)
 
-/** For a replica whose keys are those that the name stands for. A few earlier names bridge the restarts of a deployment. */
+/** Adds an ID that replicas with the same keys share. A few earlier IDs stay, to bridge the restarts of a deployment. */
 export function shareOrder(index: StoredIndex, name: number): void {
   const [own, ...shared] = index.orders
   if (own !== undefined && !shared.includes(name))
@@ -126,15 +126,15 @@ export const failedIn = ({ makers }: StoredIndex): number => makers[FAILED] ?? 0
 
 export const unknownIn = ({ makers }: StoredIndex): number => makers[UNKNOWN] ?? 0
 
-/** The actors whose rows are from another definition, or are unknown. */
+/** The number of actors whose rows are from another definition, or are unknown. */
 export const outdatedIn = (index: StoredIndex, definition: string): number =>
   actorsIn(index) - failedIn(index) - (index.makers[definition] ?? 0)
 
-/** The actors that have failed, and whose keys under that definition are not known. */
+/** The number of failed actors whose keys under `definition` are not known. */
 export const doubtfulIn = ({ keepers }: StoredIndex, definition: string): number =>
   Object.entries(keepers).reduce((sum, [keptBy, count]) => sum + (keptBy === definition ? 0 : count), 0)
 
-/** Undefined for an actor that has not failed, or is known to have had no keys. */
+/** The actor's key in `StoredIndex.keepers`. Undefined if the actor has not failed, or is known to have had no keys. */
 function keeperOf({ isAdded }: StoredIndex, made: Made | undefined): string | undefined {
   const hadKeys = made?.entries ? made.keptBy === UNKNOWN || !isSame(made.entries, NO_ENTRIES) : !isAdded
   return made?.maker === FAILED && hadKeys ? made.keptBy : undefined
@@ -152,7 +152,7 @@ export class IndexTable {
   #last = 0
   #isOver = false
 
-  /** `failed`: called once if the table is damaged. All methods reject from then on. `newOrder`: a name that no replica has had. */
+  /** `failed` is called once if the table is damaged, and all methods reject from then on. `newOrder` makes a unique ID. */
   constructor(
     table: SortedTable,
     makeRef: MakeRef,
@@ -165,7 +165,7 @@ export class IndexTable {
     this.#failed = failed
   }
 
-  /** Comes before all else. */
+  /** Reads the stored replicas. Call it before any other method. */
   load(): Promise<readonly StoredIndex[]> {
     return this.#use(async (table) => {
       const rows = await table.range('!', '"', Number.POSITIVE_INFINITY)
@@ -181,10 +181,10 @@ export class IndexTable {
     return { n: ++this.#last, title, cursor: undefined, ...counts, verified: '', orders: [this.#newOrder()] }
   }
 
-  /** `rest` is awaited between two writes. */
+  /** Deletes a replica in several writes, and awaits `rest` between them. */
   async drop(index: StoredIndex, rest: (rows: number) => unknown): Promise<void> {
     index.title = ''
-    await this.#opened(index).lock.write(async () => {}) // A count may be on its way [count-keeps-no-key].
+    await this.#opened(index).lock.write(async () => {}) // Wait for a count that is being stored [count-keeps-no-key].
     for (let from = `${index.n} `; ; ) {
       const rows = await this.#use((table) => table.range(from, `${index.n} ${BEYOND}`, SWEEP_ROWS))
       const own: Change = rows.length === 0 ? [`!${index.n}`] : [`!${index.n}`, encode(index)]
@@ -196,8 +196,8 @@ export class IndexTable {
   }
 
   /**
-   * Writes the first updates, and resolves with their number and with what has changed in each index. One at a time for an
-   * index, with each name once. `isByCode`: the states are those from which the old rows were made.
+   * Writes as many of the updates as fit one write, and resolves with their number and the changed rows of each index. Call it
+   * one at a time, with each name once. `isByCode`: the states have not changed, so any new rows are due to new code.
    */
   async apply(
     indexes: readonly StoredIndex[],
@@ -254,7 +254,7 @@ export class IndexTable {
     return false
   }
 
-  /** The entries of the first of these actors, as far as they have any. */
+  /** The stored entries of the first few of these actors, with null for an actor that has none. */
   async entries(index: StoredIndex, names: readonly string[]): Promise<readonly (KeptRows | null)[]> {
     const found = await this.#firstEntries(
       [index],
@@ -274,10 +274,7 @@ export class IndexTable {
     return names.filter((_, at) => headers[at]?.entries === undefined)
   }
 
-  /**
-   * `instead`: updates that count as if they were applied, while no others are. `costMs`: about how long the table has worked
-   * for it.
-   */
+  /** Reads a selection as if the updates in `instead` were applied. `costMs` is about how long the table has worked for it. */
   select(
     index: StoredIndex,
     selection: Selection,
@@ -402,7 +399,7 @@ export class IndexTable {
     return { found: page, following: found[limit]?.position }
   }
 
-  /** One for each prefix. Rows within bounds are read without the lock, because they may be many. */
+  /** The number of rows under each prefix. Rows within bounds are counted without the lock, because they may be many. */
   async #counts(index: StoredIndex, rows: IndexRows, selection: Selection): Promise<readonly number[]> {
     const { prefixes, from, to } = selection
     if (from !== '' || to !== BEYOND)
@@ -432,7 +429,7 @@ export class IndexTable {
     return found.map((bytes) => bytes && headerOf(bytes))
   }
 
-  /** What the first actors have in each index now [write-has-few-bytes]. */
+  /** The stored entries in each index, for as many of the actors as fit one write [write-has-few-bytes]. */
   async #firstEntries(indexes: readonly StoredIndex[], updates: readonly ActorUpdate[]) {
     const all = await this.#headers(updates.flatMap(([name]) => indexes.map(({ n }) => headerKey(n, name))))
     const found: (readonly (Made | undefined)[])[] = []
@@ -463,7 +460,7 @@ export class IndexTable {
     else if (before?.why !== undefined) changes.push([`${n} x${name}`])
     tally(index, before, -1)
     tally(index, after, 1)
-    // Equal keys were not counted while the index was not unique.
+    // Keys were not counted while the index was not unique, so all rows of this actor have to be counted now.
     const turnsUnique =
       after !== undefined && isUniqueDefinition(after.maker) && !isUniqueDefinition(before?.maker ?? '')
     if (turnsUnique && index.doubled === undefined)
@@ -493,7 +490,7 @@ export class IndexTable {
   async #use<Result>(work: (table: SortedTable) => Promise<Result>): Promise<Result> {
     try {
       const result = this.#isOver ? undefined : await work(this.#table)
-      // It may have been cleared during the work.
+      // Check again, because the table may have been cleared during the work.
       if (!this.#isOver) return result as Result
     } catch (error) {
       if (!this.#isOver) this.#failed(error)
@@ -508,7 +505,7 @@ type Entry = readonly [key: IndexKey, value: unknown]
 const rowsOf = (entries: readonly Entry[], name: string): Map<string, Entry> =>
   new Map(entries.map((entry) => [textOfRow({ key: entry[0], name }), entry]))
 
-/** Most changes of a long list leave its beginning and its end as they are. Comparing those is cheaper than making their rows. */
+/** Drops the entries at both ends that are equal in `a` and `b`. Most changes of a long list leave those, and rows cost more. */
 function withoutEqualEnds(
   a: readonly Entry[],
   b: readonly Entry[],
@@ -539,7 +536,7 @@ const isAlike = (a: Made | undefined, b: Made | undefined): boolean =>
   a?.keptBy === b?.keptBy &&
   isSame(a?.entries, b?.entries)
 
-/** [unfit-keeps-rows] */
+/** Returns `made`, but with the `old` entries if no new ones could be made [unfit-keeps-rows]. */
 const keeping = (old: Made | undefined, made: Made): Made =>
   old?.entries !== undefined && (made.maker === FAILED || made.maker === UNKNOWN)
     ? { ...made, shape: old.shape, entries: old.entries, keptBy: keptByAfter(old, made) }
@@ -562,7 +559,7 @@ function tally(index: StoredIndex, made: Made | undefined, by: 1 | -1): void {
 
 const rowsWith = (n: number, key: string) => [`${n} r${key}${END}`, `${n} r${key}\x01`] as const
 
-/** For rows that are about to be written. Resolves with how many more keys have several rows then. */
+/** Adds the new counts of the keys of `rows` to `changes`. Resolves with the change in the number of keys with several rows. */
 async function countDoubles(
   table: SortedTable,
   { n, countsAllKeys }: StoredIndex,

@@ -1,5 +1,5 @@
-// Keeps some index replicas of one type current, from one change feed. New ones have an indexer of their own, so that the
-// others serve meanwhile. When it has caught up, the one that serves adopts them.
+// Keeps some index replicas of one type current, from one change feed. New replicas get an indexer of their own, so that the
+// others serve meanwhile. When the new indexer has caught up, the serving one adopts its replicas.
 //
 // The owner of an actor makes its rows, because its class fits the state. A replica runs its own function only if the owner has
 // another definition of the index, or none.
@@ -41,22 +41,22 @@ const WATCHED_PACE_MS = 50
 const PACE_MS = 500
 /** How often a cursor is written without rows. */
 const SAVE_MS = 10_000
-/** A replica with so few actors verifies them before it serves, for at most that long. So a small app never sees old rows. */
+/** A replica with `FEW_ACTORS` verifies them for up to `FIRST_LOOK_MS` before it serves. So a small app never sees old rows. */
 const [FEW_ACTORS, FIRST_LOOK_MS] = [1000, 2000]
-/** Passes that a new indexer makes at most to get close to the end, where it holds up the one that adopts it. */
+/** The most passes with which a new indexer gets close to the feed's end. Its last pass holds up the indexer that adopts it. */
 const APPROACHES = 5
-/** The rows that a read at a cut may take back, in bytes. */
+/** The most bytes of earlier entries that a read at a cut may fetch from the owners. */
 const MOST_UNDONE_BYTES = 4 * 1024 * 1024
-/** Failures without progress for this long are no failover. */
+/** Failures without progress for this long are more than a failover. */
 const STUCK_MS = 60_000
 
 export interface IndexReplica extends Verified {
   readonly info: IndexInfo
   readonly waiters: RangeWaiters
   indexer?: Indexer
-  /** Made at the first claim. */
+  /** Made at the first claim of a unique value. */
   arbiter?: Arbiter
-  /** The log has been told of this many duplicates. */
+  /** The number of duplicates about which the log has warned. */
   reported?: number
   /** The first actor whose rows cannot be made, with the reason. */
   failure?: readonly [name: string, why: string] | undefined
@@ -67,7 +67,7 @@ export type Asked = Pick<QueryRequest, 'cut' | 'transaction'> & { readonly selec
 /** `committed` tells which transactions the result has. Undefined if that is not known. */
 type Selected = Awaited<ReturnType<IndexTable['select']>> & { readonly committed: number | undefined }
 
-/** The rows that some actors had at a cut. Undefined if not all of those that differ are known [missing-image-shows]. */
+/** The entries as of `cut`, for the actors that have changed since. Undefined if some are not known [missing-image-shows]. */
 type RowsAt = (cut: number) => Promise<readonly ActorUpdate[] | undefined>
 
 export interface IndexerInit extends QueryParts {
@@ -75,15 +75,15 @@ export interface IndexerInit extends QueryParts {
   readonly type: TypeInfo
   /** The indexer of the type that serves, if there is one. */
   readonly serving: () => Indexer | undefined
-  /** A unique index has, or had, keys with several rows. */
+  /** Called when a unique index has, or had, keys with several rows. */
   readonly doubled: () => void
-  /** These replicas are wrong, and nothing writes to them any more. */
+  /** Replaces replicas whose rows are wrong. The indexer no longer writes to them. */
   readonly rebuild: (replicas: readonly IndexReplica[], why: string) => void
 }
 
 export class Indexer {
   isServing = false
-  /** It waits for the next change. */
+  /** The indexer is waiting for the next change. */
   isIdle = false
   /** Why the last attempt has failed; empty if it has not. */
   problem = ''
@@ -91,25 +91,25 @@ export class Indexer {
   readonly #feed: ChangeFeed
   readonly #catchUps = new SharedRun(() => this.#inTurn(() => this.#pass()))
   readonly #committed = new CommittedRows()
-  /** The reads at cuts that wait for a turn. They share it, because each waits for the owners. */
+  /** The reads at cuts that wait for a turn. They share one turn, because each would hold it while it asks the owners. */
   readonly #atCuts: ((rowsAt: RowsAt) => Promise<unknown>)[] = []
   readonly #hurry: Signal
   #replicas: readonly IndexReplica[] = []
   readonly #verifier: Verifier
   /** Undefined while there is nothing to verify. */
   #verifying: Promise<void> | undefined
-  /** Why its last step has failed; empty if it has not. */
-  #unverified = ''
-  /** While rows are made again: the names that the feed has brought meanwhile. */
-  #overtaken: Set<string> | undefined
+  /** Why the verifier's last step has failed; empty if it has not. */
+  #verifyProblem = ''
+  /** During `#remake`: the actors for which the feed has brought a newer state meanwhile. */
+  #changedMeanwhile: Set<string> | undefined
   #turn: Promise<unknown> = Promise.resolve()
-  /** Those that run or wait. */
+  /** The number of turns that run or wait. */
   #turns = 0
   #mustFlush = false
   #savedAt: number
   #stopped = false
 
-  /** The replicas have the same cursor. */
+  /** All `replicas` must have the same cursor. */
   constructor(init: IndexerInit, replicas: readonly IndexReplica[]) {
     this.#init = init
     this.#savedAt = init.clock.now()
@@ -126,7 +126,7 @@ export class Indexer {
     void this.#run()
   }
 
-  /** 1 if it only has to catch up. */
+  /** From 0 to 1. It is 1 once the replicas have all actors, and only have to catch up. */
   get progress(): number {
     return this.#feed.hasAllStates ? 1 : Math.min(this.#feed.progress, 0.99)
   }
@@ -137,7 +137,7 @@ export class Indexer {
 
   /** Whether rows are being compared with their states, and that waits for no peer. */
   get isVerifying(): boolean {
-    return this.#verifying !== undefined && this.#unverified === ''
+    return this.#verifying !== undefined && this.#verifyProblem === ''
   }
 
   /** The owners of the type may have changed, or its migration may have ended. */
@@ -151,11 +151,11 @@ export class Indexer {
     await this.#catchUps.request()
   }
 
-  /** With `cut`, without the transactions from that stamp on, if possible [busy-query-reads-cut]. */
+  /** Reads a selection. With `cut`, leaves out the transactions from that stamp on, if possible [busy-query-reads-cut]. */
   async select(replica: IndexReplica, { selection, cut, transaction }: Asked): Promise<Selected> {
     if (cut !== undefined) return this.#selectAt(replica, selection, cut)
     const rows = this.#committed
-    if (rows.writing) await rows.writing // A watch is woken just before that ends.
+    if (rows.writing) await rows.writing // A watch is woken just before the write ends.
     const before = rows.writing ? undefined : rows.committed
     const instead = transaction?.own.map(
       ([name, entries]): ActorUpdate => [name, [{ maker: replica.info.definition, shape: 0, entries }]],
@@ -164,7 +164,7 @@ export class Indexer {
     return { ...selected, committed: rows.committed === before ? before : undefined }
   }
 
-  /** In a turn, so that the table stays as it is while the owners say what its later transactions have found. */
+  /** Reads in a turn, so that the table does not change while the owners send the before-images of later transactions. */
   #selectAt(replica: IndexReplica, selection: Selection, cut: number): Promise<Selected> {
     const { promise, resolve, reject } = Promise.withResolvers<Selected>()
     const select = async (rowsAt: RowsAt): Promise<Selected> => {
@@ -204,12 +204,12 @@ export class Indexer {
     return updates
   }
 
-  /** The first watch has come. */
+  /** Ends the pause between two passes, as when the first watch comes. */
   hurry(): void {
     this.#hurry.raise()
   }
 
-  /** Resolves when it writes no more. */
+  /** Resolves when the indexer writes no more. */
   stop(): Promise<unknown> {
     this.#stopped = true
     this.isServing = false
@@ -238,7 +238,7 @@ export class Indexer {
     }
   }
 
-  /** If this peer's migration is about to end, that comes first. */
+  /** Verifies the rows before they first serve. If the type's migration is about to end, waits for that first. */
   async #firstLook(): Promise<void> {
     const { requests } = this.#init
     while (!this.#stopped && !this.isServing && this.#verifier.awaitsMigration)
@@ -254,7 +254,7 @@ export class Indexer {
       this.isServing = true
     } else
       await serving.#inTurn(async () => {
-        // After a later pass than any of the other's, these rows are right for its cursor, too.
+        // This pass is later than any of `serving`, so these rows are also right for its cursor.
         await this.#inTurn(() => this.#pass())
         if (serving.#stopped) throw new Error('is building its other indexes anew')
         serving.#committed.forgetUpTo(stamps.read())
@@ -274,8 +274,8 @@ export class Indexer {
   async #verifyAll(): Promise<void> {
     const pause = new Backoff(...RETRY_MS)
     for (let step = this.#verifier.next(); step && !this.#stopped; step = this.#verifier.next()) {
-      this.#unverified = await step().then(() => '', reasonOf)
-      if (this.#unverified === '') pause.reset()
+      this.#verifyProblem = await step().then(() => '', reasonOf)
+      if (this.#verifyProblem === '') pause.reset()
       else await sleep(this.#init.clock, pause.next())
     }
     this.#verifying = undefined
@@ -301,7 +301,7 @@ export class Indexer {
         this.problem = ''
         return result
       } catch (error) {
-        // Watches learn of a lasting failure, and go to another replica.
+        // After a second failure in a row, wake the watches, so that they go to another replica.
         if (this.problem !== '') this.#wakeAll()
         this.problem = reasonOf(error)
       }
@@ -312,7 +312,7 @@ export class Indexer {
     for (const { waiters } of this.#replicas) waiters.wakeAll()
   }
 
-  /** An older state must not overtake a newer one on its way into the table. */
+  /** Runs `work` after all earlier work, so that an older state never overtakes a newer one on its way into the table. */
   #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
     const done = this.#turn.then(() => {
       this.#check()
@@ -333,7 +333,7 @@ export class Indexer {
     return { kind: 'rows', version: this.#init.type.version, indexes }
   }
 
-  /** Resolves with the number of changes. */
+  /** Reads the feed up to now into the table. Resolves with the number of changes. */
   async #pass(): Promise<number> {
     const { mesh, clock } = this.#init
     const [flush, isFilling] = [this.#mustFlush, !this.#feed.hasAllStates]
@@ -353,7 +353,7 @@ export class Indexer {
         changes += items.length
       }
     } catch (error) {
-      this.#mustFlush ||= flush // The query that has asked for it may be waiting for the next pass.
+      this.#mustFlush ||= flush // The query that has asked for the flush may be waiting for the next pass.
       if (error instanceof CursorExpiredError)
         this.#giveUp(this.#replicas, 'it may have missed deletions, or have records that were lost')
       throw error
@@ -362,7 +362,7 @@ export class Indexer {
     return changes
   }
 
-  /** For the first items, because small states can have large rows [write-has-few-bytes]. `areChanges`: since their last rows. */
+  /** The updates for as many `items` as fit one write [write-has-few-bytes]. `areChanges`: the states are newer than the rows. */
   async #updatesOf(
     replicas: readonly IndexReplica[],
     items: readonly { actor: ActorKey; latest: Latest }[],
@@ -406,7 +406,7 @@ export class Indexer {
       unfit ?? (state?.[0].length === 0 ? 'its state is too large to be sent to another host' : undefined)
     const stored = state && !why ? decodeState(this.#init, actor, content) : undefined
     const own = stored && (await shapes.canUse(type, actor, stored)) ? stored.state : undefined
-    // Unlike a function that throws, such a state may have keys [unknown-key-may-be-any].
+    // Unlike a state for which the function throws, an unreadable state may have keys [unknown-key-may-be-any].
     const unread = { maker: FAILED, keptBy: UNKNOWN, isAhead: isChange && !content.isSkipped }
     return replicas.map(({ info }, n) => {
       const given = content.rows?.[n]
@@ -424,8 +424,8 @@ export class Indexer {
   }
 
   /**
-   * [unfit-keeps-rows]. A replica that is new has never seen the rows of such an actor, but another one may have.
-   * `firstLeft`: the name from which an answer has had no room. That is never the first.
+   * Asks the other replicas for the last entries of failed actors, which a new replica has never seen [unfit-keeps-rows].
+   * `firstLeft` is the first name for which an answer had no room. It is never the first of `failed`.
    */
   async #keptElsewhere(
     { info, stored }: IndexReplica,
@@ -448,14 +448,14 @@ export class Indexer {
     return { kept: found, firstLeft: names[answered] }
   }
 
-  /** `cursor`: that after all of them. Until then the present one is stored, so a crash brings them again [rows-with-cursor]. */
+  /** Stores `cursor` only with the last of the `updates`, so that the feed brings them again after a crash [rows-with-cursor]. */
   async #apply(updates: readonly ActorUpdate[], cursor?: Cursor, isByCode = false): Promise<void> {
     let done = 0
     do done += await this.#applyFirst(updates.slice(done), cursor, isByCode)
     while (done < updates.length)
   }
 
-  /** Resolves with the number of those that it has written. */
+  /** Makes one write, and resolves with the number of updates that it has taken. */
   async #applyFirst(
     all: readonly ActorUpdate[],
     last: Cursor | undefined,
@@ -468,7 +468,7 @@ export class Indexer {
     const cursorAfter = (taken: number): Cursor => (taken === all.length && last) || this.#feed.cursor!
     const { taken, applied } = await table.apply(stored, all, cursorAfter, isByCode)
     const updates = all.slice(0, taken)
-    for (const [name] of updates) this.#overtaken?.add(name)
+    for (const [name] of updates) this.#changedMeanwhile?.add(name)
     this.#savedAt = clock.now()
     if (this.#replicas.some((each) => each.stored.doubled || each.reported)) this.#init.doubled()
     for (const [i, { waiters, info }] of this.#replicas.entries()) {
@@ -491,25 +491,25 @@ export class Indexer {
   }
 
   /**
-   * Makes the rows of these actors again. Queries do not wait for that, so the feed may bring a newer state meanwhile. If rows
-   * differ, it is asked for all changes so far: what differs without one is due to the code.
+   * Makes the rows of these actors again, while the feed goes on. If rows differ, it first reads the feed up to now. Rows that
+   * differ although the feed has brought no change of their actor are due to new code, and are replaced.
    */
   async #remake(names: readonly string[]): Promise<void> {
     const { table, type } = this.#init
-    const [replicas, want, overtaken] = [this.#replicas, this.#wanted, new Set<string>()]
+    const [replicas, want, changedMeanwhile] = [this.#replicas, this.#wanted, new Set<string>()]
     const actors = names.map((name) => actorKey(type.name, name))
     const stored = replicas.map((replica) => replica.stored)
     const replace = async (updates: readonly ActorUpdate[]): Promise<void> => {
       await this.#pass()
       if (replicas !== this.#replicas) throw new Error('has got another index meanwhile')
       await this.#apply(
-        updates.filter(([name]) => !overtaken.has(name)),
+        updates.filter(([name]) => !changedMeanwhile.has(name)),
         undefined,
         true,
       )
     }
     let read = 0
-    this.#overtaken = overtaken
+    this.#changedMeanwhile = changedMeanwhile
     try {
       for await (const found of this.#feed.latest(actors, { want, isBackground: this.isServing })) {
         const items = found.map((latest) => ({ actor: actors[read++]!, latest: latest! }))
@@ -520,7 +520,7 @@ export class Indexer {
         }
       }
     } finally {
-      this.#overtaken = undefined
+      this.#changedMeanwhile = undefined
     }
   }
 }

@@ -5,8 +5,8 @@
 // team, and then one more row for each such team in a batch.
 //
 // - [count-with-rows] A stored count changes in the same write as its rows, so it is right after any crash.
-// - [count-between-writes] The first count is made in steps, each between two writes. A write adds only its rows that the steps
-//   have passed. The others will be read.
+// - [count-between-writes] The first count is made in steps, each between two writes. A write adds only the rows that those steps
+//   have already passed, because later steps will read the others.
 // - [count-keeps-no-key] A stored count is deleted before the last of its rows, so it keeps no key that was erased.
 
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
@@ -21,9 +21,9 @@ import type { ReadWriteLock } from './read-write-lock.ts'
 
 /** Counting so many rows by reading them takes about a third of a millisecond. */
 export const MANY_ROWS = 64
-/** A count below this is not stored any more. Each takes about 100 bytes of memory. */
+/** A count below this is not stored any more. Each stored count takes about 100 bytes of memory. */
 const FEW_ROWS = MANY_ROWS / 2
-/** A step of a first count. Writes wait for it, about a millisecond. */
+/** The rows in one step of a first count. Writes wait for a step, which takes about a millisecond. */
 export const STEP_ROWS = 256
 
 const ALL: Span = { from: '', to: BEYOND }
@@ -50,8 +50,8 @@ export class PrefixCounts {
   readonly #isOver: () => boolean
 
   /**
-   * `start`: what its keys in the table begin with. The rows of the index are written only with `lock`. `isOver`: they are being
-   * deleted. A count that came after that would keep a key [count-keeps-no-key], or be taken for that of a later index.
+   * `start` begins the keys of the counts in the table. The index's rows are written only with `lock`. `isOver` says that they
+   * are being deleted: a count written after that would keep a key [count-keeps-no-key], or pass for that of a later index.
    */
   constructor(table: SortedTable, start: string, lock: ReadWriteLock, isOver: () => boolean) {
     this.#table = table
@@ -66,7 +66,7 @@ export class PrefixCounts {
       this.#tallies.set(key.slice(start.length), { count: decode(bytes) as number, unread: undefined })
   }
 
-  /** For one who has the lock, and is about to write these rows. Returns what to write with them [count-with-rows]. */
+  /** Call it with the write lock, before writing `rows`. Returns the changes of counts for the same write [count-with-rows]. */
   follow(rows: readonly ChangedRow[]): readonly Change[] {
     if (this.#tallies.size === 0) return []
     const changed = new Map<string, Tally>()
@@ -100,8 +100,8 @@ export class PrefixCounts {
   }
 
   /**
-   * The first `limit` prefixes that are one part longer than that of the selection. Small ones are counted as they come, many
-   * in one read. A large one has a stored count, and is leapt over.
+   * The first `limit` prefixes that are one part longer than the selection's, with their counts. Small groups are counted as they
+   * come, many in one read. A large group has a stored count, so its rows are skipped.
    */
   async groups(rows: IndexRows, selection: Selection, limit: number): Promise<readonly Counted[]> {
     const { prefixes, reverse } = selection
@@ -119,13 +119,13 @@ export class PrefixCounts {
       const [count = 0] = await this.of(rows, [prefix + open])
       if (count > 0) groups.push([prefix + open, count])
       span = reverse ? { ...span, to: earlier(span.to, open) } : { ...span, from: open + BEYOND }
-      // Large ones tend to have large neighbours, and one row is enough to name the next.
+      // Large groups tend to have large neighbours, and one row is enough to name the next group.
       size = count >= MANY_ROWS ? 1 : MANY_ROWS
     }
     return groups.slice(0, limit)
   }
 
-  /** Queries at the same time share the work. */
+  /** Counts a large prefix for the first time, and stores the count. Concurrent queries share that work. */
   async #store(rows: IndexRows, prefix: string): Promise<void> {
     if (!this.#tallies.has(prefix)) {
       const tally: Tally = { count: 0, unread: '' }
@@ -135,7 +135,7 @@ export class PrefixCounts {
     await this.#tallies.get(prefix)?.counted
   }
 
-  /** [count-between-writes] */
+  /** Counts in steps, and lets writes in between them [count-between-writes]. */
   async #countFirst(rows: IndexRows, prefix: string, tally: Tally): Promise<void> {
     const step = async (): Promise<void> => {
       const found = await rows.read(prefix, { from: tally.unread!, to: BEYOND }, STEP_ROWS)

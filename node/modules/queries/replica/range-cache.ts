@@ -31,7 +31,7 @@ export class RangeCache implements SortedTable {
   readonly #maxBytes: number
   /** Ascending, and without overlaps. */
   #spans: Span[] = []
-  /** Their `from`. */
+  /** The `from` of each span, for the binary search. */
   #starts: string[] = []
   #lru = new Lru<Span>()
   readonly #writing = new Set<readonly Change[]>()
@@ -52,7 +52,7 @@ export class RangeCache implements SortedTable {
     try {
       rows = await this.#table.range(from, to, limit, reverse)
     } finally {
-      // Nothing is awaited from here on, because a write would find neither the read nor its range.
+      // Await nothing from here on: a write in between would find neither this read nor its span, which would stay stale.
       if (!this.#reading.delete(writes)) writes.push([[from]]) // The table was cleared meanwhile.
     }
     const last = rows.length === limit ? rows.at(-1)?.[0] : undefined
@@ -90,7 +90,7 @@ export class RangeCache implements SortedTable {
     return this.#table.close()
   }
 
-  /** Undefined unless one span has the rows from where the read begins, up to its limit or its other end. */
+  /** The rows from the cache. Undefined unless a single span covers the read, up to its `limit` or its other end. */
   #cached(from: string, to: string, limit: number, reverse: boolean): readonly Row[] | undefined {
     const span = this.#spans[placeOf(this.#starts, reverse ? to : `${from}\0`) - 1]
     if (span === undefined || (reverse ? span.to < to : span.to <= from)) return undefined

@@ -17,7 +17,7 @@ export class RangeWaiters {
     return this.#byPrefix.size === 0
   }
 
-  /** Returns the function that removes it. */
+  /** Returns the function that removes the waiter. */
   add(waiter: Waiter): () => void {
     const { prefixes } = waiter.selection
     for (const prefix of prefixes)

@@ -59,7 +59,7 @@ export async function selectedRows(
   return best
 }
 
-/** The reads that are made together. They bring little more than two pages, because rows may be large. */
+/** Takes from `unread` the reads to make together. They bring little more than two pages, because rows may be large. */
 function takeStep(unread: Unread[], limit: number): readonly Unread[] {
   let rows = 0
   const end = unread.findIndex(({ size }, at) => {
@@ -81,7 +81,7 @@ const sorted = (rows: readonly SelectedRow[], reverse: boolean): readonly Select
     .sort((a, b) => (a.place < b.place === reverse ? 1 : -1))
     .map(({ row }) => row)
 
-/** The rows that are selected under one prefix. Each of them is read. */
+/** Counts the selected rows under one prefix, by reading each of them. */
 export async function countSelected(rows: IndexRows, selection: Selection, prefix: string): Promise<number> {
   let span = spanUnder(selection, prefix)
   if (selection.types === undefined) return rows.count(prefix, span)

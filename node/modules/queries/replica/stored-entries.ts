@@ -11,7 +11,7 @@ import type { Change, SortedTable } from '../../../../checkpoint/store/sorted-ta
 
 const PIECE_BYTES = 8 * 1024
 
-/** `entries`: an encoded list of keys with their values. Left out if the old ones stay [unfit-keeps-rows]. */
+/** What an index function has made of one actor. `entries` encodes its keys with their values, and is missing after a failure. */
 export interface Made {
   readonly maker: string
   /** A hash of the state's version and fields. */
@@ -19,13 +19,13 @@ export interface Made {
   readonly entries?: Uint8Array | undefined
   /** Why the actor has failed, or is unknown. */
   readonly why?: string | undefined
-  /** For an actor that has failed: the definition that has made its kept entries, or `UNKNOWN` if they may not be those of its state. */
+  /** For a failed actor: the definition that has made its kept entries, or `UNKNOWN` if they may not be those of its state. */
   readonly keptBy?: string | undefined
   /** Never stored: the state is unfit, and has changed since the old entries were made. */
   readonly isAhead?: boolean
 }
 
-/** Its `entries` are only the first piece of so many `bytes`. */
+/** A `Made` whose `entries` are only the first piece. `bytes` is the size of all pieces. */
 export interface Header extends Made {
   readonly bytes: number
 }
@@ -48,7 +48,7 @@ export function headerOf(value: Uint8Array): Header {
 
 export const hasPieces = (header: Header | undefined): header is Header => (header?.bytes ?? 0) > PIECE_BYTES
 
-/** Those after the first. */
+/** The table's keys for the pieces after the first. */
 function pieceKeys(n: number, name: string, bytes = 0): readonly string[] {
   const keys: string[] = []
   for (let at = 1; at * PIECE_BYTES < bytes; at++) keys.push(`${n} e${name} ${at}`)
@@ -69,7 +69,7 @@ export async function readWhole(
   return { ...header, entries: Buffer.concat([header.entries!, ...pieces.map((piece) => piece!)]) }
 }
 
-/** What replaces the entries of an actor. */
+/** The changes of the table that replace the entries `before` of an actor by `after`. */
 export function changesFor(n: number, name: string, before?: Made, after?: Made): readonly Change[] {
   const bytes = after?.entries?.length ?? 0
   const piece = (at: number) => after?.entries?.subarray(at * PIECE_BYTES, (at + 1) * PIECE_BYTES)

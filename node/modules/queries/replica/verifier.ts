@@ -4,11 +4,11 @@
 // So after each start, and whenever the type has other owners, all actors are looked at in the background. The old rows serve
 // meanwhile. Those of an earlier definition come first, because unique values wait for them.
 //
+// While the states are in another version than the class, or are being converted, only actors without current rows are tried.
+//
 // - [rows-follow-code] Once the owners of a type have stayed the same for a whole round, each row is that of their code.
 // - [stuck-rows-are-retried] An actor without current rows is tried again whenever a shard has another owner, or a
 //   quarantine has ended.
-// - [verify-after-migration] Nothing else is verified while the states are in another version than the class, or are being
-//   converted. The feed brings each converted state anyway.
 
 import { hash53 } from '../../../../mesh/placement/hash.ts'
 import { agreedVersion, hasEnded, ownersOf, shardsOfType } from '../../../../mesh/registry/migrations.ts'
@@ -36,11 +36,11 @@ const SCAN_COST = 0.1
 export interface Verified {
   readonly stored: StoredIndex
   readonly info: { readonly definition: string }
-  /** The boots of the owners whose code has made all its rows. */
+  /** The boots of the owners whose code has made all rows of the replica. */
   verifiedBy?: string | undefined
-  /** The shards' tenures and the outdated actors after the last search for those. It is worth another one if either changes. */
+  /** The tenures and the number of outdated actors after the last search for those. If either changes, search again. */
   searched?: string
-  /** The same for the last attempt with those that have failed, or are unknown. */
+  /** Like `searched`, for the last retry of the actors that have failed or are unknown. */
   retried?: string
 }
 
@@ -54,10 +54,10 @@ export interface VerifierInit extends Pick<QueryParts, 'mesh'> {
   readonly remake: (names: readonly string[]) => Promise<void>
 }
 
-/** One way through the entries of a replica. */
+/** One scan through the entries of a replica. */
 interface Search {
   readonly of: Verified
-  /** The tenures of the shards when it began. */
+  /** The value of `#tenures` when the scan began. */
   readonly tenures: string
   after: string
 }
@@ -68,7 +68,7 @@ const makersOf = ({ mesh, type }: Pick<VerifierInit, 'mesh' | 'type'>): string =
 
 export class Verifier {
   readonly #init: VerifierInit
-  /** It goes once through all names, from where the last one has left off. So frequent deployments still reach all. */
+  /** A round goes once through all names, from where the last one has stopped. So even frequent deployments reach all names. */
   #round:
     | {
         readonly makers: string
@@ -78,7 +78,7 @@ export class Verifier {
         hasWrapped: boolean
       }
     | undefined
-  /** While new replicas get their first rows: the placing when that began. */
+  /** While new replicas get their first rows: the value of `#placing` when that began. */
   #filling: string | undefined
   #search: Search | undefined
   #retry: Search | undefined
@@ -93,7 +93,7 @@ export class Verifier {
     this.#filling = this.#placing
   }
 
-  /** They have the rows of all actors. */
+  /** Call it when the new replicas have the rows of all actors. */
   filled(): void {
     this.#shareOrder(this.#init.replicas(), this.#filling)
   }
@@ -124,7 +124,7 @@ export class Verifier {
       : undefined
   }
 
-  /** All owners have this version, so their pass is the only thing that is missing. */
+  /** Whether all owners have this class's version, so that verification only waits for their migration to end. */
   get awaitsMigration(): boolean {
     const { mesh, type, replicas } = this.#init
     const hasActors = replicas().some(
@@ -134,7 +134,7 @@ export class Verifier {
     return hasActors && isForward && this.#isAgreed && !this.#isMigrated
   }
 
-  /** An epoch rises when an owner goes, but not when the next one comes. */
+  /** A number that rises whenever a shard loses or gets an owner. Epochs alone would miss the arrival of an owner. */
   get #tenures(): string {
     const { mesh, type } = this.#init
     return `${shardsOfType(mesh.registry!, type.name).reduce((sum, { epoch, owner }) => sum + 2 * epoch + Number(owner !== null), 0)}`
@@ -164,7 +164,7 @@ export class Verifier {
     return agreedVersion(ownersOf(mesh.registry!, type.name), type.name) === type.version
   }
 
-  /** [verify-after-migration] */
+  /** Whether all states have this class's version. Until then, verifying is wasted work: the feed brings each converted state. */
   get #isMigrated(): boolean {
     const { mesh, type } = this.#init
     const { migration, downgradeTo } = mesh.registry!.shards.types.get(type.name) ?? {}
@@ -175,7 +175,7 @@ export class Verifier {
     return this.#isAgreed && isDone
   }
 
-  /** [stuck-rows-are-retried] */
+  /** Makes the rows of the next few failed or unknown actors again [stuck-rows-are-retried]. */
   async #retryOn(replica: Verified, tenures: string): Promise<void> {
     if (this.#retry?.of !== replica) this.#retry = { of: replica, tenures, after: '' }
     const retry = this.#retry
@@ -204,7 +204,7 @@ export class Verifier {
     this.#search = undefined
   }
 
-  /** [rows-follow-code] */
+  /** One step of a round: makes the rows of the next few actors again [rows-follow-code]. */
   async #goRound(makers: string): Promise<void> {
     const { table, remake, replicas, written } = this.#init
     const { stored } = replicas()[0]!

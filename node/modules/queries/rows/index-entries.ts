@@ -10,7 +10,7 @@ import type { Footprint } from '../../../kernel/draft/footprint.ts'
 import type { Shapes } from '../../../kernel/execute/shapes.ts'
 import { type Entries, entriesOf, type IndexInfo } from './indexes.ts'
 
-/** Entries that share nothing with the state, or the BadInputError that says why there are none. `reads` gets what the function has read. */
+/** Runs an index function, and notes what it `reads`. Returns copied entries, or the BadInputError that says why it failed. */
 export function entriesIn(
   index: IndexInfo,
   state: object,
@@ -25,7 +25,7 @@ export function entriesIn(
   }
 }
 
-/** The same for a stored state, at any peer [stored-state-is-a-start]. */
+/** Like {@link entriesIn}, for a stored state, at any peer [stored-state-is-a-start]. */
 export const storedEntries = (
   shapes: Shapes,
   index: IndexInfo,

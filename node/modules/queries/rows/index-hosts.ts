@@ -35,7 +35,7 @@ export function rankedHosts({ peers }: RegistryState, type: string, index: strin
     .sort((a, b) => placeOf(a) - placeOf(b))
 }
 
-/** The live hosts to ask, in that order. During a deployment, an asker prefers its own definition, and then the peer `near`. */
+/** The live hosts in the order in which to ask them: first those with the asker's `definition`, and among equals `near`. */
 export function replicasFor(
   registry: RegistryState,
   type: string,
@@ -50,7 +50,7 @@ export function replicasFor(
     .sort((a, b) => distance(a) - distance(b))
 }
 
-/** Those that should have it. While only one of them is away, as in a deployment, no other begins to build it. */
+/** The hosts that should have a replica. While only one of them is away, as in a deployment, no other begins to build one. */
 export function chosenHosts(
   registry: RegistryState,
   type: string,

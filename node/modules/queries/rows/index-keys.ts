@@ -64,7 +64,7 @@ const PART = new RegExp(
   'gy',
 )
 
-/** The text of the first part. What begins with none counts as one part, so that no text from a peer can throw. */
+/** The text of a key's first part. A malformed text counts as one part, so that no text from a peer can make this throw. */
 export const firstPartOf = (text: string): string => text.match(PART)?.[0] ?? text
 
 /** The reverse of {@link sortable}. */

@@ -12,9 +12,9 @@ import type { Declaration } from '../../../kernel/type/known-types.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { partsOf, sortable } from './index-keys.ts'
 
-/** A change makes them all again in one step, which takes some milliseconds. */
+/** The most entries of one actor in one index. A change makes them all again at once, which takes some milliseconds. */
 const MOST_ENTRIES = 10_000
-/** Of an actor in one index. They are made, sent and written at once, which takes many times as much. */
+/** The most bytes of those entries. They are made, sent and written at once, which takes many times as much memory. */
 const ENTRIES_BYTES = 6 * 1024 * 1024
 /** So that the largest page fits into a frame. */
 const VALUE_BYTES = 16 * 1024
@@ -23,7 +23,7 @@ export interface IndexInfo extends Pick<Index, 'of' | 'isUnique'> {
   readonly name: string
   /** As messages name it: `Ticket.indexes.mine`. */
   readonly title: string
-  /** What the class declares of it, as in `2` or `2 unique`. Its function may change without that. */
+  /** What the class declares about the index, as in `2` or `2 unique`. The function may change while this text stays. */
   readonly definition: string
 }
 
@@ -76,7 +76,7 @@ export const isUniqueDefinition = (definition: string): boolean => definition.en
 export const rankOf = (definition: string): number =>
   2 * Number.parseInt(definition, 10) + Number(isUniqueDefinition(definition))
 
-/** By their sortable keys. Of two entries with one key, the last counts. */
+/** An actor's entries by their sortable keys. Of two entries with one key, the last counts. */
 export type Entries = ReadonlyMap<string, readonly [key: IndexKey, value: unknown]> & {
   readonly bytes?: number
 }
@@ -127,13 +127,13 @@ const tooMany = (limit: string, advice = 'Make'): Error =>
     `it returned more than ${limit}. ${advice} each item an actor of its own. For pairs, such as a user and an article, write "class Favourite extends Relation {}": see docs/guide/relations.md`,
   )
 
-/** Like NULL in SQL, it equals nothing. So any number of a team's members can be without a nickname. */
+/** Like NULL in SQL, an empty part equals nothing. So any number of a team's members can be without a nickname. */
 const isEmpty = (part: unknown): boolean => part === undefined || part === null || part === ''
 
 const isEntry = (value: unknown): value is IndexEntry =>
   typeof value === 'object' && value !== null && 'key' in value
 
-/** Without the content, which may be secret. */
+/** Describes a value for an error, without its content, which may be secret. */
 const kindOf = (value: unknown): string =>
   typeof value === 'object' ? inspect(value, { depth: -1 }) : `a ${typeof value}`
 
@@ -143,7 +143,7 @@ function listOf(made: unknown, isUnique: boolean): readonly unknown[] {
     throw new Error('it is asynchronous. Compute the entries at once, from the state alone')
   }
   const list: readonly unknown[] = Array.isArray(made) ? made : [made]
-  // Nothing but `false` is what `&&` leaves of a key, or of entries.
+  // A unique index may return a bare key. But a list of only `false` is what `&&` leaves, and means no entry.
   const isKey = isUnique && !list.some(isEntry) && !list.every((part) => part === false)
   return isKey ? [{ key: made }] : list
 }

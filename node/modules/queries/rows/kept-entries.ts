@@ -2,16 +2,16 @@
 // An article with 1,000 fans then counts a view without running that function. And when it gets a fan, the function runs
 // once: the rows that the replicas ask for are those that the check of the change has made.
 //
-// - [kept-entries-fit-state] They count only for the revision of the state for which they were made. Any change that was not
-//   checked here, such as an import or a transaction, leads to another revision, and so ends them.
-// - [kept-entries-are-weighed] They count in the weight of their actor. Those that dwarf its state are not kept.
+// - [kept-entries-fit-state] Kept entries count only for the revision of the state for which they were made. Any change that was
+//   not checked here, such as an import or a transaction, leads to another revision, and so invalidates them.
+// - [kept-entries-are-weighed] Kept entries count in their actor's weight. Entries that dwarf the state are not kept.
 
 import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import type { Patch } from '../../../../checkpoint/records/patches.ts'
 import { Footprint, overlap } from '../../../kernel/draft/footprint.ts'
 import type { IndexInfo } from './indexes.ts'
 
-/** Fewer are made again in less time than a call takes. */
+/** Fewer entries are not kept, because making them again takes less time than a call. */
 export const MANY_ENTRIES = 32
 /** Kept entries have at most so many bytes, plus a multiple of their state's. */
 const [SPARE_BYTES, TIMES_STATE] = [128 * 1024, 4]
@@ -28,13 +28,13 @@ const ofLogs = new WeakMap<object, ForRevision>()
 /** By the patches of a change that has passed its check, and may never be recorded. */
 const ofChanges = new WeakMap<Uint8Array, ForRevision>()
 
-/** [kept-entries-fit-state] */
+/** The kept entries of `log`, unless its state has changed since they were made [kept-entries-fit-state]. */
 function presentOf(log: object): KeptEntries | undefined {
   const kept = ofLogs.get(log)
   return kept && kept.revision === kept.log.revision ? kept.entries : undefined
 }
 
-/** The encoded entries of a state, if that is a log which keeps them. */
+/** The encoded entries of an awake actor, if `stored` is its log and keeps them. */
 export const keptEntriesOf = (stored: object, index: IndexInfo): Uint8Array | undefined =>
   presentOf(stored)?.get(index)?.encoded
 
@@ -43,7 +43,7 @@ function keptBytesOf(log: ActorLog): number {
   return kept?.reduce((sum, { encoded }) => sum + encoded.length, 0) ?? 0
 }
 
-/** Those that the patch is going to leave as they are. */
+/** The kept entries that stay valid after `patch`, because their functions have read nothing that it changes. */
 export function sparedBy(log: ActorLog, patch: Patch | undefined): KeptEntries {
   const present = presentOf(log)
   if (present === undefined) return new Map()
@@ -52,14 +52,14 @@ export function sparedBy(log: ActorLog, patch: Patch | undefined): KeptEntries {
   return new Map([...present].filter(([, { reads }]) => !overlap(reads.root, changed.root)))
 }
 
-/** These are the entries after the patches, if the log gets those next. */
+/** Notes that `entries` will be the actor's entries if `patches` are the next change of `log`. */
 export function expectEntries(log: ActorLog, patches: Uint8Array, entries: KeptEntries): void {
   const most = SPARE_BYTES + TIMES_STATE * (log.bytes + patches.length)
   for (const [index, { encoded }] of entries) if (encoded.length > most) entries.delete(index)
   if (entries.size > 0) ofChanges.set(patches, { log, revision: log.revision + 1, entries })
 }
 
-/** The log has just got these patches. */
+/** Call it when `log` has got `patches`. Keeps the entries that `expectEntries` has noted, and drops the old ones. */
 export function keepEntries(log: ActorLog, patches: Uint8Array): void {
   const expected = ofChanges.get(patches)
   const bytesBefore = keptBytesOf(log)

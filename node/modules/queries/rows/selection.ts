@@ -25,13 +25,13 @@ export const earlier = (a: string, b: string): string => (a < b ? a : b)
 export const textOfRow = ({ key, name }: Pick<IndexRow, 'key' | 'name'>): string =>
   sortable(key, 'a key') + END + name
 
-/** What sorts above the position, of a span under that prefix. */
+/** The part of a span under `prefix` that sorts above the position. */
 export const above = ({ from, to }: Span, prefix: string, [rest, its]: Position): Span => ({
   from: later(from, prefix > its ? rest : rest + END),
   to,
 })
 
-/** What sorts below it. */
+/** The part of a span under `prefix` that sorts below the position. */
 export const below = ({ from, to }: Span, prefix: string, [rest, its]: Position): Span => ({
   from,
   to: earlier(to, prefix < its ? rest + END : rest),
@@ -51,7 +51,7 @@ export function hasRest(selection: Selection, prefix: string, rest: string): boo
 export const textOfPosition = ([rest, prefix]: Position): string =>
   rest.replaceAll(END, `${END}\x01`) + END + END + prefix
 
-/** The text by which the row sorts in the selection: ascending, unless that is in reverse. Undefined if it is not selected. */
+/** The text by which the row sorts in the selection, in ascending order. Undefined if the row is not selected. */
 export function placeIn(selection: Selection, row: Pick<IndexRow, 'key' | 'name'>): string | undefined {
   const text = textOfRow(row)
   const prefix = selection.prefixes.find((each) => text.startsWith(each))
@@ -60,7 +60,7 @@ export function placeIn(selection: Selection, row: Pick<IndexRow, 'key' | 'name'
   return hasRest(selection, prefix, rest) ? textOfPosition([rest, prefix]) : undefined
 }
 
-/** The part of a selection on which its result depends. `following`: the first row after its page, without which that would be the last page. */
+/** The part of a selection on which its result depends. That includes the row `following` the page, which decides its `next`. */
 export function coveredBy(selection: Selection, following: Position | undefined): Selection {
   if (following === undefined) return selection
   const { from, to, reverse } = selection

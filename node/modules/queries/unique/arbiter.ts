@@ -26,7 +26,7 @@ import { type ClaimRequest, INTENTS, type NamesByKey, type Ruling } from '../que
 import { definitionAt } from '../rows/index-hosts.ts'
 import { rankOf } from '../rows/indexes.ts'
 
-/** A round forgets the keys that have rows by then. This many take about a megabyte. */
+/** After so many claimed keys, which take about a megabyte, a round is made. It forgets the keys that have rows by then. */
 const KEYS_PER_ROUND = 10_000
 
 const placements = new WeakMap<RegistryState, Map<string, string>>()
@@ -47,7 +47,7 @@ export interface ArbitratedRows {
   catchUp(): Promise<void>
   /** The actors whose open commits take or give up that key. */
   prepared(key: string): readonly string[]
-  /** The holders in the rows as they are, or why those cannot tell whether a key of that definition is free. */
+  /** The actors whose present rows have the keys, or why the rows cannot tell whether a key of that definition is free. */
   holders(claim: ClaimRequest): Promise<NamesByKey | string>
 }
 
@@ -66,12 +66,12 @@ export class Arbiter {
   readonly #index: string
   readonly #rows: ArbitratedRows
   readonly #rounds = new SharedRun(() => this.#round())
-  /** The keys that may have been taken without a row here yet, each with the number of rounds that had begun when it came. */
-  readonly #heard = new Map<string, number>()
+  /** The keys that may have been taken without a row here yet, each with the value of `#begun` when it was claimed. */
+  readonly #recentKeys = new Map<string, number>()
   #begun = 0
-  /** New keys since the last round began. */
+  /** The number of keys that were claimed since the last round began. */
   #claimed = 0
-  /** The highest of which this arbiter knows. */
+  /** The highest ballot of which this arbiter knows. */
   #ballot: Ballot | undefined
   #last: Round | undefined
 
@@ -86,16 +86,17 @@ export class Arbiter {
   async rule(claim: ClaimRequest): Promise<Ruling> {
     const { keys, promised } = claim
     if (promised) this.#note(promised)
-    const last = this.#isCurrent(claim) && !keys.some((key) => this.#heard.has(key)) ? this.#last : undefined
-    for (const key of keys) this.#heard.set(key, this.#begun)
+    const last =
+      this.#isCurrent(claim) && !keys.some((key) => this.#recentKeys.has(key)) ? this.#last : undefined
+    for (const key of keys) this.#recentKeys.set(key, this.#begun)
     this.#claimed += keys.length
     const quick = last && (await this.#ruling(last, claim))
     if (quick?.why === '' && quick.holders.length === 0 && this.#claimed <= KEYS_PER_ROUND) return quick
-    // A holder may have given the key up by now.
+    // Make a round even if the rows show a holder, because that actor may have given the key up by now.
     return this.#ruling(await this.#rounds.request(), claim)
   }
 
-  /** [arbiter-sees-all-claims] */
+  /** Whether no claim can have gone to another arbiter since the last round [arbiter-sees-all-claims]. */
   #isCurrent({ promised, placement, definition }: ClaimRequest): boolean {
     const last = this.#last
     if (last === undefined || promised === undefined || compareBallots(promised, last.ballot) !== 0)
@@ -111,10 +112,10 @@ export class Arbiter {
 
   async #ruling({ owners, intents }: Round, claim: ClaimRequest): Promise<Ruling> {
     const { keys, definition } = claim
-    // [one-function-per-claim]. Such an owner would not see that its key is the same as this one.
+    // An owner with an earlier definition could take the same value under another key [one-function-per-claim].
     const isEarlier = (host: Able): boolean =>
       rankOf(definitionAt(host, this.#type, this.#index) ?? definition) < rankOf(definition)
-    // Until their outcome is known, these are rivals, and no holders [prepared-keys-hold-index].
+    // Until its outcome is known, a prepared actor counts as a rival, and not as a holder [prepared-keys-hold-index].
     const prepared = new Map(keys.map((key) => [key, this.#rows.prepared(key)]))
     const holders = owners.some(isEarlier)
       ? 'a host with an earlier version of it still has actors of the type'
@@ -129,7 +130,7 @@ export class Arbiter {
     }
   }
 
-  /** [intents-before-rows] */
+  /** Reads the intents of all owners under a ballot, and only then lets the rows catch up [intents-before-rows]. */
   async #round(): Promise<Round> {
     const { mesh, requests } = this.#parts
     const number = ++this.#begun
@@ -151,8 +152,8 @@ export class Arbiter {
       intents.set(key, names.concat(intents.get(key) ?? []))
     await this.#rows.catchUp()
     // An earlier claim is among the intents, has its row by now, or was given up.
-    for (const [key, begun] of this.#heard) if (begun < number) this.#heard.delete(key)
-    for (const key of intents.keys()) this.#heard.set(key, this.#begun)
+    for (const [key, begun] of this.#recentKeys) if (begun < number) this.#recentKeys.delete(key)
+    for (const key of intents.keys()) this.#recentKeys.set(key, this.#begun)
     this.#last = { ballot, placement: placementOf(registry, type), owners: ownersOf(registry, type), intents }
     return this.#last
   }

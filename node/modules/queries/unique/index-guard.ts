@@ -11,7 +11,7 @@ import { encodeEntries, entriesIn } from '../rows/index-entries.ts'
 import type { Entries, IndexInfo } from '../rows/indexes.ts'
 import { expectEntries, type KeptEntries, keepEntries, MANY_ENTRIES, sparedBy } from '../rows/kept-entries.ts'
 
-/** About what three replicas take to fetch and store rows. They do that in batches, where no clock can tell changes apart. */
+/** The cost that is charged for three replicas to fetch and store rows. An estimate, because they work in batches. */
 const ROW_MS_PER_BYTE = 0.00004
 
 /** The sortable keys that a change adds to a unique index. */
@@ -25,7 +25,7 @@ export interface AddedKeys {
 /** See `UniqueValues.claim`. */
 type ClaimKeys = (actor: ActorKey, added: readonly AddedKeys[], claimant: Claimant) => Promise<EndClaim>
 
-/** Its check throws BadInputError. */
+/** The guard for a type with these indexes. Its `check` throws BadInputError if an index function fails. */
 export const indexGuard = (indexes: readonly IndexInfo[], claim: ClaimKeys): Guard => ({
   check(change) {
     const { actor, before, next } = change

@@ -55,10 +55,10 @@ interface Obstacle {
   readonly why: string
 }
 
-/** By the index's name and not its definition, so that two releases see each other's intents. */
+/** The open claims on one index. They are kept by its name and not its definition, so two releases see each other's intents. */
 interface Claims {
   readonly intents: Map<string, Set<Intent>>
-  /** [arbiter-sees-all-claims] */
+  /** The highest ballot that an arbiter has shown. Each claim names it [arbiter-sees-all-claims]. */
   promised: Ballot | undefined
 }
 
@@ -82,7 +82,7 @@ const tooManyClaims = (actor: ActorKey): Error =>
 export class UniqueValues {
   readonly #parts: QueryParts
   readonly #claims = new Map<string, Claims>()
-  /** Of the claims that are being checked. */
+  /** The memory of the claims that are being checked. */
   #bytes = 0
 
   constructor(parts: QueryParts) {
@@ -90,7 +90,7 @@ export class UniqueValues {
     parts.mesh.answer(INTENTS, (asked) => this.#intents(asked))
   }
 
-  /** Rejects with TakenError, IndexNotReadyError, OverloadedError, or with MeshUnavailableError once it is not wanted any more. */
+  /** Takes the keys. Rejects with TakenError, IndexNotReadyError, OverloadedError, or MeshUnavailableError once unwanted. */
   async claim(actor: ActorKey, added: readonly AddedKeys[], claimant: Claimant): Promise<EndClaim> {
     const { clock, logger, limits } = this.#parts
     const since = clock.now()
@@ -106,8 +106,9 @@ export class UniqueValues {
     this.#bytes += bytes
     try {
       for (const pause = new Backoff(...RETRY_MS); ; await sleep(clock, pause.next())) {
-        if (obstacle === undefined || obstacle.kind === 'higher rival') withdraw ??= this.#note(actor, added)
-        const looks = Promise.all(added.map((each) => this.#look(actor, each, claimant)))
+        if (obstacle === undefined || obstacle.kind === 'higher rival')
+          withdraw ??= this.#noteIntent(actor, added)
+        const looks = Promise.all(added.map((each) => this.#findObstacle(actor, each, claimant)))
         const found = await this.#whileWanted(looks, claimant, actor, obstacle)
         obstacle = found.find((each) => each && each.kind !== 'higher rival') ?? found.find(Boolean)
         const end = withdraw
@@ -146,8 +147,8 @@ export class UniqueValues {
     }
   }
 
-  /** Returns the function that withdraws the intent. */
-  #note(actor: ActorKey, added: readonly AddedKeys[]): () => void {
+  /** Notes the actor's intent to take the keys. Returns the function that withdraws the intent. */
+  #noteIntent(actor: ActorKey, added: readonly AddedKeys[]): () => void {
     const intent = { name: nameOfActor(actor) }
     const places = added.flatMap(({ index, keys }) => {
       const { intents } = this.#claimsOf(typeOfActor(actor), index.name)
@@ -180,7 +181,7 @@ export class UniqueValues {
   }
 
   /** Undefined if the keys were free at some moment after this call. Rejects with TakenError. */
-  async #look(actor: ActorKey, added: AddedKeys, claimant: Claimant): Promise<Obstacle | undefined> {
+  async #findObstacle(actor: ActorKey, added: AddedKeys, claimant: Claimant): Promise<Obstacle | undefined> {
     const { index, keys } = added
     const name = nameOfActor(actor)
     const asked: Promise<Ruling>[] = []
@@ -189,7 +190,7 @@ export class UniqueValues {
     const rulings = await Promise.all(asked).catch(reasonOf)
     if (typeof rulings === 'string')
       return { kind: 'outage', why: `${index.title} cannot be read: ${rulings}` }
-    // The actor's own rows and intents are from its earlier changes.
+    // Ignore the actor's own rows and intents, which are from its earlier changes.
     const others = (among: 'holders' | 'rivals'): readonly string[] =>
       rulings
         .flatMap((ruling) => ruling[among].flatMap(([, names]) => names))
@@ -214,7 +215,7 @@ export class UniqueValues {
     return { kind, why: 'another actor is about to take it' }
   }
 
-  /** [shards-follow-unique-index]. That host's function may find the value taken. */
+  /** Whether the shard must move to a newer unique index, which may find the value taken [shards-follow-unique-index]. */
   #hasLaterHost(actor: ActorKey): boolean {
     const { mesh } = this.#parts
     const [registry, type] = [mesh.registry!, typeOfActor(actor)]
