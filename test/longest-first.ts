@@ -11,7 +11,7 @@ const LONG = [
   'testnet/upgrade.test.ts',
   'testnet/missing-links.test.ts',
   'testnet/history.test.ts',
-  'node/kernel/type/type-names.real.test.ts',
+  'node/peer/type-names.real.test.ts',
   'node/peer/create-node.test.ts',
   'examples/tracker.test.ts',
   'examples/basket.test.ts',

@@ -15,6 +15,7 @@ import {
   checkFolderCycles,
   checkImportDirection,
   checkInspection,
+  checkKernelTests,
   checkLeftovers,
   checkMentions,
   checkModuleExports,
@@ -117,6 +118,20 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
     'the inside of a module',
     checkModuleExports,
     [at('sim/x.ts', "import { a } from '../node/modules/kv/a.ts'")],
+  ],
+  [
+    'a test of the kernel needs a module',
+    checkKernelTests,
+    [at('node/kernel/x.test.ts', "import '../modules/kv/a.ts'")],
+  ],
+  [
+    'through a test mesh',
+    checkKernelTests,
+    [
+      at('node/kernel/x.test.ts', "import { createTestMesh } from '../../testnet/in-process/index.ts'"),
+      at('testnet/in-process/index.ts', "import { Runtime } from '../../node/runtime.ts'"),
+      at('node/runtime.ts', "import { a } from './modules/kv/a.ts'"),
+    ],
   ],
   ['a room that has no place', checkRooms, [at('node/new/x.ts', "import { a } from '../api/a.ts'")]],
   [

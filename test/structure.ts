@@ -137,9 +137,7 @@ export function checkImportDirection(files: readonly SourceFile[]): Violation[] 
   return files.flatMap(({ path, text }) => {
     const allowed = MAY_IMPORT[folderOf(path)]
     if (!allowed || !isCode(path)) return []
-    return importsOf(text)
-      .filter((specifier) => !isPackage(specifier))
-      .map((specifier) => resolveImport(path, specifier))
+    return targetsOf({ path, text })
       .filter((target) => !(folderOf(path) === 'node' && isTest(path) && SIMULATION.test(target)))
       .filter((target) => !allowed.includes(folderOf(target)))
       .map((target) => ({ rule: 'import direction', path, detail: `imports ${target}` }))
@@ -166,11 +164,31 @@ export function checkModuleExports(files: readonly SourceFile[]): Violation[] {
   return files
     .filter(({ path }) => isCode(path) && folderOf(path) !== 'node' && !path.startsWith('test/structure'))
     .flatMap(({ path, text }) =>
-      importsOf(text)
-        .filter((specifier) => !isPackage(specifier))
-        .map((specifier) => resolveImport(path, specifier))
+      targetsOf({ path, text })
         .filter((target) => /^node\/modules\/[^/]+\/(?!index\.ts$)/.test(target) && !isTest(target))
         .map((target) => ({ rule: 'inside of a module', path, detail: `imports ${target}` })),
+    )
+}
+
+/** The kernel's tests run without modules. So they load none, not even through the runtime or a test mesh. */
+export function checkKernelTests(files: readonly SourceFile[]): Violation[] {
+  const imports = files
+    .filter(({ path }) => isCode(path))
+    .map((file) => ({ path: file.path, targets: targetsOf(file) }))
+  const loaders = new Set<string>()
+  const loadsModule = (path: string): boolean => path.startsWith('node/modules/') || loaders.has(path)
+  for (let known = -1; known < loaders.size; ) {
+    known = loaders.size
+    for (const { path, targets } of imports) if (targets.some(loadsModule)) loaders.add(path)
+  }
+  return imports
+    .filter(({ path }) => path.startsWith('node/kernel/') && isTest(path))
+    .flatMap(({ path, targets }) =>
+      targets.filter(loadsModule).map((target) => ({
+        rule: 'module in a test of the kernel',
+        path,
+        detail: `imports ${target}: use kernelMesh, or move the test to the module`,
+      })),
     )
 }
 
@@ -353,6 +371,7 @@ export const checkAll = (files: readonly SourceFile[]): Violation[] => [
   ...checkImportDirection(files),
   ...checkRooms(files),
   ...checkModuleExports(files),
+  ...checkKernelTests(files),
   ...checkFolderCycles(files),
   ...checkFileCycles(files),
   ...checkClassNames(files),
@@ -366,13 +385,15 @@ export const checkAll = (files: readonly SourceFile[]): Violation[] => [
   ...checkLeftovers(files),
 ]
 
-/** The project's files that a source file imports. Empty for tests. */
-const needsOf = ({ path, text }: SourceFile): readonly string[] =>
-  isCode(path) && !isTest(path)
-    ? importsOf(text)
-        .filter((specifier) => !isPackage(specifier))
-        .map((specifier) => resolveImport(path, specifier))
-    : []
+/** The project's files that a source file imports. */
+const targetsOf = ({ path, text }: SourceFile): readonly string[] =>
+  importsOf(text)
+    .filter((specifier) => !isPackage(specifier))
+    .map((specifier) => resolveImport(path, specifier))
+
+/** Like `targetsOf`, but empty for tests. */
+const needsOf = (file: SourceFile): readonly string[] =>
+  isCode(file.path) && !isTest(file.path) ? targetsOf(file) : []
 
 /** A subfolder, and all others that it needs, directly or not. */
 function reachable(rooms: Readonly<Record<string, readonly string[]>>, room: string): ReadonlySet<string> {

@@ -311,3 +311,23 @@ test('a deployment begins with a crashed peer, so that the mesh keeps its majori
   await mesh.deploy()
   expect(restart.mock.calls.map(([peer]) => peer)).toEqual([2, 0, 1])
 })
+
+test('a read of an absent actor with resources finds none, and its shard gives them back', async () => {
+  class Model extends Actor {
+    static readonly options = { readOnly: ['where'], labels: { zone: 'x' }, resources: { gpu: 1 } }
+    override state = { uses: 0 }
+    use(): number {
+      return ++this.state.uses
+    }
+    where(): string {
+      return this.context.peer
+    }
+  }
+  const [labels, resources] = [{ zone: 'x' }, { gpu: 1 }]
+  const peers = [{ labels }, { resources }, { labels, resources, host: false }, { labels, resources }]
+  await using mesh = await createTestMesh({ actors: { Model }, peers, log: () => {} })
+  const able = mesh.peer(3).peerId
+  await expect(mesh.node.actor(Model, 'absent').where()).rejects.toMatchObject({ code: 'NOT_FOUND' })
+  expect(await mesh.node.actor(Model, 'made').use()).toBe(1)
+  expect(await mesh.node.actor(Model, 'made').where()).toBe(able)
+})

@@ -1,8 +1,7 @@
 // Calls to actors that do not exist. sim/actors-absent.test.ts has those with lagging registries and with threads.
 
 import { describe, expect, test } from 'vitest'
-import { createTestMesh } from '../../../testnet/in-process/index.ts'
-import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 
@@ -68,7 +67,7 @@ class Shelf extends Actor<{ books: string[] }> {
 /** Two peers with the class, and one without. */
 async function stage() {
   Shelf.hooks = []
-  const mesh = runtimeMesh()
+  const mesh = kernelMesh()
   for (const name of ['a', 'b']) await mesh.add(name, [Shelf])
   await mesh.add('bare', [])
   const blocks = async () => {
@@ -162,13 +161,6 @@ test('sends of reads create nothing, and hold up no later send', async () => {
   expect(await listed()).toEqual(['Shelf/new', 'Shelf/sender'])
 })
 
-test('reads of the key-value store write nothing', async () => {
-  const { mesh, blocks, on } = await stage()
-  const { kv } = on('bare')
-  expect(await mesh.await(Promise.all([kv.get('key'), kv.keys()]))).toEqual([undefined, []])
-  expect(await blocks()).toEqual([])
-})
-
 test('a class with its own fields has stand-ins, too', async () => {
   class Own extends Actor {
     static readonly options = { readOnly: ['look'] }
@@ -184,28 +176,12 @@ test('a class with its own fields has stand-ins, too', async () => {
       return this.#n
     }
   }
-  await using mesh = await createTestMesh({ actors: { Own } })
-  const own = mesh.node.actor(Own, 'new')
-  expect(await Promise.allSettled([own.look(true), own.look(false)])).toMatchObject([
+  const mesh = kernelMesh()
+  const { runtime } = await mesh.add('a', [Own])
+  const own = runtime.ref(Own, 'new')
+  expect(await mesh.await(Promise.allSettled([own.look(true), own.look(false)]))).toMatchObject([
     { status: 'rejected' },
     { value: 7 },
   ])
-  expect((await mesh.node.actors()).actors).toEqual([])
-})
-
-test('a read of an absent actor with resources finds none, and its shard gives them back', async () => {
-  class Model extends Shelf {
-    static override readonly options: ActorOptions = {
-      readOnly: ['where'],
-      labels: { zone: 'x' },
-      resources: { gpu: 1 },
-    }
-  }
-  const [labels, resources] = [{ zone: 'x' }, { gpu: 1 }]
-  const peers = [{ labels }, { resources }, { labels, resources, host: false }, { labels, resources }]
-  await using mesh = await createTestMesh({ actors: { Model }, peers, log: () => {} })
-  const able = mesh.peer(3).peerId
-  await expect(mesh.node.actor(Model, 'absent').where()).rejects.toMatchObject({ code: 'NOT_FOUND' })
-  expect(await mesh.node.actor(Model, 'made').add('x')).toBe(1)
-  expect((await mesh.node.actor(Model, 'made').where())[0]).toBe(able)
+  expect((await mesh.await(runtime.directory.list({ prefix: '', after: '', limit: 10 }))).actors).toEqual([])
 })

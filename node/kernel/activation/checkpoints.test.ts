@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions, CheckpointPolicy } from '../../api/actor-options.ts'
 import { Counter } from '../test-support/types.ts'
@@ -68,8 +68,8 @@ class Sender extends Actor<{ sent: number }> {
   }
 }
 
-async function peers(names: string, seed = 1): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh(seed)
+async function peers(names: string, seed = 1): Promise<KernelMesh> {
+  const mesh = kernelMesh(seed)
   for (const name of names) await mesh.add(name, [Notes, ManualNotes, Counter, Sender])
   return mesh
 }

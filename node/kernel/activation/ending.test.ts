@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import { ActorDiedError } from '../../api/errors.ts'
-import type { Runtime } from '../../runtime.ts'
+import type { Kernel } from '../kernel.ts'
 
 type How = 'stop' | 'delete'
 /** Actors that use the node of their app to end actors. */
-let runtime: Runtime
+let runtime: Kernel
 
 class Order extends Actor<{ items: number }> {
   override state = { items: 0 }
@@ -27,7 +27,7 @@ class Order extends Actor<{ items: number }> {
 }
 
 test('an actor that ends itself, or is ended by one that it called, returns first', async () => {
-  const mesh = runtimeMesh()
+  const mesh = kernelMesh()
   for (const name of ['a', 'b', 'c']) await mesh.add(name, [Order])
   runtime = mesh.node('a').runtime
   for (const how of ['stop', 'delete'] as const) {

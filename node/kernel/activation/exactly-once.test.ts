@@ -3,7 +3,7 @@
 
 import { describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { seededRandom } from '../../../testnet/random.ts'
 import { Actor } from '../../api/actor.ts'
 import { Trouble } from '../test-support/trouble.ts'
@@ -54,7 +54,7 @@ interface Made {
 async function run(seed: number): Promise<void> {
   const random = seededRandom(seed * 7919)
   const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!
-  const mesh = runtimeMesh(seed)
+  const mesh = kernelMesh(seed)
   for (const name of NAMES) await mesh.add(name, [Ledger])
   const made: Made[] = []
   const running: Promise<void>[] = []

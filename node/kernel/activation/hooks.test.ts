@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
@@ -35,20 +35,20 @@ class Hooked extends Actor<{ starts: string[]; ends: string[]; count: number }> 
   }
 }
 
-async function peers(names: string): Promise<RuntimeMesh> {
+async function peers(names: string): Promise<KernelMesh> {
   seen.length = 0
   failing = 0
   hang = false
-  const mesh = runtimeMesh()
+  const mesh = kernelMesh()
   for (const name of names) await mesh.add(name, [Hooked, Counter])
   return mesh
 }
 const KEY = 'Hooked/x' as ActorKey
-const move = async (mesh: RuntimeMesh, to: string): Promise<void> => {
+const move = async (mesh: KernelMesh, to: string): Promise<void> => {
   void mesh.move(KEY, to)
   await mesh.untilTrue(() => mesh.hostOf(KEY) === to)
 }
-const others = (mesh: RuntimeMesh): string[] =>
+const others = (mesh: KernelMesh): string[] =>
   [...mesh.nodes.keys()].filter((name) => name !== mesh.hostOf(KEY))
 
 test('[output-gate]: onActivate runs before the first call, and what it changes is durable before an answer, that of a read too', async () => {
@@ -162,7 +162,7 @@ test('onActivate can schedule and send, which takes effect once its change is du
     }
   }
   seen.length = 0
-  const mesh = runtimeMesh()
+  const mesh = kernelMesh()
   for (const name of 'abc') await mesh.add(name, [Planner, Counter])
   const ref = mesh.node('a').runtime.ref(Planner, 'x')
   expect(await mesh.await(ref.rung())).toBe(0)

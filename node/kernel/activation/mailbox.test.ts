@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { type BootId, bootId, peerId } from '../../../mesh/ids.ts'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import { MailboxFullError } from '../../api/errors.ts'
 import type { ServiceFrame } from '../../ports/ports.ts'
@@ -88,15 +88,15 @@ const outcome = (call: Promise<unknown>): Promise<Outcome> =>
   )
 
 describe('a full mailbox', () => {
-  const start = async (): Promise<RuntimeMesh> => {
+  const start = async (): Promise<KernelMesh> => {
     open = Promise.withResolvers()
-    const mesh = runtimeMesh(2)
+    const mesh = kernelMesh(2)
     await mesh.add('a', [Desk], { limits: { mailboxLimit: 8 } })
     for (const name of ['b', 'c']) await mesh.add(name, [])
     await mesh.await(mesh.node('b').runtime.call('Desk', 'd', 'served', []))
     return mesh
   }
-  const callsOf = (mesh: RuntimeMesh, peer: string, names: readonly string[]): Promise<Outcome>[] =>
+  const callsOf = (mesh: KernelMesh, peer: string, names: readonly string[]): Promise<Outcome>[] =>
     names.map((name) => outcome(mesh.node(peer).runtime.call('Desk', 'd', 'serve', [name])))
   const names = (prefix: string, count: number): string[] =>
     Array.from({ length: count }, (_, index) => `${prefix}${index}`)
@@ -165,7 +165,7 @@ describe('a full mailbox', () => {
 })
 
 test('while many waiting calls run one after the other, timers still fire', async () => {
-  const mesh = runtimeMesh()
+  const mesh = kernelMesh()
   let worked = 0
   class Mill extends Actor<{ sacks: number }> {
     override state = { sacks: 0 }

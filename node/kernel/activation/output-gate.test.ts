@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor, type ActorRef } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { Counter } from '../test-support/types.ts'
@@ -22,12 +22,12 @@ class Teller extends Actor {
   }
 }
 
-async function peers(names = 'abcd'): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh(1)
+async function peers(names = 'abcd'): Promise<KernelMesh> {
+  const mesh = kernelMesh(1)
   for (const name of names) await mesh.add(name, [Counter, Loose, Teller])
   return mesh
 }
-async function crash(mesh: RuntimeMesh, key: string): Promise<string> {
+async function crash(mesh: KernelMesh, key: string): Promise<string> {
   const old = mesh.hostOf(key)
   mesh.crash(old)
   await mesh.untilTrue(() => mesh.hostOf(key) !== old && mesh.hostOf(key) !== '')

@@ -2,14 +2,14 @@
 
 import { describe, expect, test, vi } from 'vitest'
 import { actorKey } from '../../../mesh/ids.ts'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import type { MeshError } from '../../api/errors.ts'
 import type { RuntimeLimits } from '../../limits/runtime-limits.ts'
 import { sleep } from '../../ports/timing.ts'
 
-let mesh: RuntimeMesh
+let mesh: KernelMesh
 let door = Promise.withResolvers<void>()
 let hookMs = 0
 
@@ -50,7 +50,7 @@ class Mill extends Actor {
 async function start(limits: Partial<RuntimeLimits> = {}): Promise<void> {
   door = Promise.withResolvers()
   hookMs = 0
-  mesh = runtimeMesh()
+  mesh = kernelMesh()
   await mesh.add('a', [Mill], { limits })
   for (const name of ['b', 'c']) await mesh.add(name, [], { limits })
 }

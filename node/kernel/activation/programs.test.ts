@@ -4,7 +4,7 @@
 
 import { expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { seededRandom } from '../../../testnet/random.ts'
 import type { ActorRef } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
@@ -52,13 +52,13 @@ const KEYS = ['x', 'y', 'z']
 
 /** The two accounts of one client, in the mesh and in memory. */
 class Program {
-  readonly #mesh: RuntimeMesh
+  readonly #mesh: KernelMesh
   readonly #random: () => number
   readonly #client: string
   readonly #models: readonly Map<string, number>[] = [new Map(), new Map()]
   readonly counts = { steps: 0, cancelled: 0 }
 
-  constructor(mesh: RuntimeMesh, random: () => number, client: string) {
+  constructor(mesh: KernelMesh, random: () => number, client: string) {
     this.#mesh = mesh
     this.#random = random
     this.#client = client
@@ -139,7 +139,7 @@ class Program {
 
 async function run(seed: number): Promise<Program[]> {
   const random = seededRandom(seed * 104_729)
-  const mesh = runtimeMesh(seed)
+  const mesh = kernelMesh(seed)
   for (const name of PEERS) await mesh.add(name, [Account])
   const programs = CLIENTS.map((client) => new Program(mesh, random, client))
   const actors = CLIENTS.flatMap((client) => [0, 1].map((which) => `Account/${client}-${which}` as ActorKey))

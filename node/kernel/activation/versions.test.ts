@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ShardTable } from '../../../mesh/registry/shard-table.ts'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
@@ -53,28 +53,28 @@ afterEach(() => {
   migrations = []
   during = () => {}
 })
-async function peers(names: string, type: ActorClass): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh(1)
+async function peers(names: string, type: ActorClass): Promise<KernelMesh> {
+  const mesh = kernelMesh(1)
   for (const name of names) await mesh.add(name, [type])
   return mesh
 }
 const key = 'Person/x' as ActorKey
-const entry = (mesh: RuntimeMesh) => mesh.registry.shards.of(key)!
-const call = (mesh: RuntimeMesh, from: string, method: string, ...args: unknown[]): Promise<unknown> =>
+const entry = (mesh: KernelMesh) => mesh.registry.shards.of(key)!
+const call = (mesh: KernelMesh, from: string, method: string, ...args: unknown[]): Promise<unknown> =>
   mesh.await(mesh.node(from).runtime.call('Person', 'x', method, args))
-async function moved(mesh: RuntimeMesh, to: string): Promise<void> {
+async function moved(mesh: KernelMesh, to: string): Promise<void> {
   void mesh.move(key, to)
   await mesh.untilTrue(() => mesh.hostOf('Person/x') === to)
 }
 
 /** A mesh in which only `d` has the class, so that the actor cannot go back to an older one. */
-async function withOneHost(type: ActorClass): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh()
+async function withOneHost(type: ActorClass): Promise<KernelMesh> {
+  const mesh = kernelMesh()
   for (const name of 'abc') await mesh.add(name, [])
   await mesh.add('d', [type])
   return mesh
 }
-async function upgrade(mesh: RuntimeMesh, type: ActorClass): Promise<void> {
+async function upgrade(mesh: KernelMesh, type: ActorClass): Promise<void> {
   mesh.crash('d')
   await mesh.add('d', [type])
 }

@@ -1,7 +1,7 @@
 // The notice in the registry. testnet/in-process/dead-letters.test.ts has what an app sees.
 
 import { expect, test, vi } from 'vitest'
-import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 
@@ -14,7 +14,7 @@ class Mailer extends Actor {
 }
 
 test('of the objects that were passivated before they published, the last one has the last word', async () => {
-  const mesh = runtimeMesh()
+  const mesh = kernelMesh()
   const { runtime, peer } = await mesh.add('a', [Mailer], { limits: { idleMs: 8 } })
   for (let n = 0; n < 5; n++) {
     await mesh.await(runtime.ref(Mailer, 'main').send.mail())
@@ -28,7 +28,7 @@ test('of the objects that were passivated before they published, the last one ha
 })
 
 test('[letters-go-with-actor]: a deletion that could not reach the letters erases them after a crash', async () => {
-  const mesh = runtimeMesh()
+  const mesh = kernelMesh()
   const { runtime } = await mesh.add('a', [Mailer])
   const letters = () => mesh.await(mesh.node('a').runtime.deadLetters.list())
   await mesh.await(runtime.ref(Mailer, 'main').open())

@@ -1,122 +1,40 @@
 // Nobody learns of a creation or a deletion that can still fail, or be lost with its host.
 
-import { describe, expect, test, vi } from 'vitest'
-import type { ActorKey } from '../../../mesh/ids.ts'
-import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
-import { Actor } from '../../api/actor.ts'
-import type { ActorOptions } from '../../api/actor-options.ts'
-
-const KEY = 'Room/x' as ActorKey
-
-/** Requests come from `doomed`, the host itself, so that nobody repeats them after its crash. */
-async function stage(options: ActorOptions = {}, greets = false) {
-  /** The rest of `onActivate`, after the call that `greets` asks for. Such a call begins the log of a new actor. */
-  const hook = vi.fn(async (_room: { close(): void }) => {})
-  class Room extends Actor<{ n: number }> {
-    static readonly actorName = 'Room'
-    static readonly options: ActorOptions = { readOnly: ['count'], ...options }
-    override state = { n: 0 }
-    protected override async onActivate(): Promise<void> {
-      if (this.context.name !== 'x') return
-      if (greets) await this.context.actor(Room, 'y').count()
-      await hook(this)
-    }
-    post(): void {
-      this.state.n++
-    }
-    close(): void {
-      this.context.deleteSelf()
-    }
-    count(): number {
-      return this.state.n
-    }
-  }
-  const mesh = runtimeMesh(1)
-  for (const name of 'abc') await mesh.add(name, [Room])
-  await mesh.await(mesh.node('a').runtime.ref(Room, 'x').count())
-  const host = mesh.hostOf(KEY)
-  const [doomed, app] = [mesh.node(host).runtime, mesh.node(host === 'a' ? 'b' : 'a').runtime]
-  const unsaved = async (change: () => Promise<unknown>) => {
-    await mesh.clock.run(500)
-    mesh.lose(['append'], host)
-    change().catch(() => {})
-    await mesh.clock.run(300)
-  }
-  const acrossCrash = async <T>(asked: Promise<T>, ms = 500) => {
-    const outcome = asked.catch((error: Error) => error.message)
-    await mesh.clock.run(ms)
-    mesh.crash(host)
-    await mesh.clock.run(5000)
-    return mesh.await(outcome)
-  }
-  const room = app.ref(Room, 'x')
-  const stop = async () => {
-    await mesh.await(room.post())
-    await mesh.await(app.delete('Room', 'x', { keepName: true }))
-  }
-  const has = () => mesh.await(app.has('Room', 'x'))
-  const list = async () => {
-    const { actors, unreadable } = await app.directory.list({ prefix: 'Room/', after: '', limit: 10 })
-    return { keys: actors.map(({ key }) => key), unreadable }
-  }
-  return { mesh, app, doomed, room, own: doomed.ref(Room, 'x'), unsaved, acrossCrash, stop, has, list, hook }
-}
+import { describe, expect, test } from 'vitest'
+import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
+import { KEY, rooms } from '../test-support/rooms.ts'
 
 describe.each([{}, { checkpoint: 'manual' }, { transactions: ['post', 'close'] }] as const)(
   '%j',
   (options) => {
     test('create is not refused for a creation that is lost', async () => {
-      const { app, own, unsaved, acrossCrash, has } = await stage(options)
+      const { app, own, unsaved, acrossCrash, has } = await rooms(kernelMesh(), options)
       await unsaved(() => own.post())
       expect([await acrossCrash(app.create('Room', 'x')), await has()]).toEqual([undefined, true])
     })
     test('a list has an actor as soon as it has answered, and not after its deletion', async () => {
-      const { mesh, doomed, own, list } = await stage(options)
+      const { mesh, doomed, own, list } = await rooms(kernelMesh(), options)
       expect(await mesh.await(own.post().then(list))).toEqual({ keys: [KEY], unreadable: [] })
       expect(await mesh.await(doomed.delete('Room', 'x').then(list))).toEqual({ keys: [], unreadable: [] })
     })
-    test('a presence outlasts a lost creation', async () => {
-      const { mesh, room, own, unsaved, acrossCrash } = await stage(options)
-      const [ended, presence] = [vi.fn(), room.presence('ada')]
-      void presence.ended.then(ended)
-      await unsaved(() => own.post())
-      await acrossCrash(presence.seen())
+    test('has outlasts a lost deletion', async () => {
+      const { mesh, app, room, own, unsaved, acrossCrash } = await rooms(kernelMesh(), options)
       await mesh.await(room.post())
-      await mesh.await(presence.seen())
-      expect(ended).not.toHaveBeenCalled()
-    })
-    test('a presence and has outlast a lost deletion', async () => {
-      const { mesh, app, room, own, unsaved, acrossCrash } = await stage(options)
-      await mesh.await(room.post())
-      const ended = vi.fn()
-      void room.presence('ada').ended.then(ended)
       await unsaved(() => own.close())
       expect(await acrossCrash(Promise.all([app.has('Room', 'x'), room.count()]))).toEqual([true, 1])
-      expect(ended).not.toHaveBeenCalled()
     })
   },
 )
 
-test('a presence outlasts a lost second creation', async () => {
-  const { mesh, app, room, own, unsaved, acrossCrash } = await stage()
-  await mesh.await(room.post())
-  await mesh.await(app.delete('Room', 'x'))
-  await unsaved(() => own.post())
-  const ended = vi.fn()
-  void room.presence('ada').ended.then(ended)
-  expect(await acrossCrash(app.has('Room', 'x'))).toBe(false)
-  expect(ended).not.toHaveBeenCalled()
-})
-
 test('has does not show a kept name as free before that is durable', async () => {
-  const { app, doomed, unsaved, acrossCrash, stop, has } = await stage()
+  const { app, doomed, unsaved, acrossCrash, stop, has } = await rooms(kernelMesh())
   await stop()
   await unsaved(() => doomed.delete('Room', 'x'))
   expect([await acrossCrash(app.has('Room', 'x')), await has()]).toEqual([true, true])
 })
 
 test('a stopped actor keeps its notice if its deletion is lost', async () => {
-  const { mesh, doomed, unsaved, acrossCrash, stop, has } = await stage()
+  const { mesh, doomed, unsaved, acrossCrash, stop, has } = await rooms(kernelMesh())
   await stop()
   await unsaved(() => doomed.delete('Room', 'x'))
   await acrossCrash(Promise.resolve())
@@ -125,26 +43,14 @@ test('a stopped actor keeps its notice if its deletion is lost', async () => {
 })
 
 test('has does not show a kept name as free during a creation that is lost', async () => {
-  const { app, doomed, unsaved, acrossCrash, stop, has } = await stage({}, true)
+  const { app, doomed, unsaved, acrossCrash, stop, has } = await rooms(kernelMesh(), {}, true)
   await stop()
   await unsaved(() => doomed.create('Room', 'x'))
   expect([await acrossCrash(app.has('Room', 'x')), await has()]).toEqual([true, true])
 })
 
-test('a watch shows no stand-in for a kept name during a creation that is lost', async () => {
-  const { room, doomed, unsaved, acrossCrash, stop } = await stage({}, true)
-  await stop()
-  await unsaved(() => doomed.create('Room', 'x'))
-  const seen: unknown[] = []
-  room.watch.count().subscribe(({ hasValue, value, error }) => {
-    if (error || hasValue) seen.push(error?.name ?? value)
-  })
-  await acrossCrash(Promise.resolve())
-  expect(seen).toEqual(['ActorDiedError'])
-})
-
 test.each(['post', 'close'] as const)('a list does not show the effect of a lost %s', async (method) => {
-  const { mesh, room, own, unsaved, acrossCrash, list } = await stage()
+  const { mesh, room, own, unsaved, acrossCrash, list } = await rooms(kernelMesh())
   if (method === 'close') await mesh.await(room.post())
   await unsaved(() => own[method]())
   expect(await acrossCrash(list())).toEqual(await mesh.await(list()))
@@ -152,7 +58,11 @@ test.each(['post', 'close'] as const)('a list does not show the effect of a lost
 
 describe.each([false, true])('a name stays stopped until it is created (onActivate calls: %s)', (greets) => {
   test.each(['throws', 'crashes'])('if the first attempt %s', async (how) => {
-    const { mesh, app, doomed, room, acrossCrash, stop, has, list, hook } = await stage({}, greets)
+    const { mesh, app, doomed, room, acrossCrash, stop, has, list, hook } = await rooms(
+      kernelMesh(),
+      {},
+      greets,
+    )
     await stop()
     if (how === 'throws') hook.mockRejectedValue(new Error('not now'))
     else hook.mockReturnValueOnce(new Promise(() => {}))
@@ -174,7 +84,7 @@ describe.each([false, true])('a name stays stopped until it is created (onActiva
   })
 
   test('if onActivate deletes the actor', async () => {
-    const { mesh, app, room, stop, hook } = await stage({}, greets)
+    const { mesh, app, room, stop, hook } = await rooms(kernelMesh(), {}, greets)
     await stop()
     hook.mockImplementation(async (self) => self.close())
     await expect(mesh.await(app.create('Room', 'x'))).rejects.toThrow('deleteSelf')
@@ -183,7 +93,7 @@ describe.each([false, true])('a name stays stopped until it is created (onActiva
   })
 
   test('if its transaction is aborted', async () => {
-    const { mesh, app, room, stop } = await stage({}, greets)
+    const { mesh, app, room, stop } = await rooms(kernelMesh(), {}, greets)
     await stop()
     const reopen = (aborts: boolean) =>
       app.transactions.run(async (tx) => {
@@ -202,7 +112,7 @@ describe.each([false, true])('a name stays stopped until it is created (onActiva
   })
 
   test('if the attempt times out, and a call waits behind it', async () => {
-    const { mesh, app, room, stop, hook } = await stage({}, greets)
+    const { mesh, app, room, stop, hook } = await rooms(kernelMesh(), {}, greets)
     await stop()
     const slow = Promise.withResolvers<void>()
     hook.mockReturnValue(slow.promise)

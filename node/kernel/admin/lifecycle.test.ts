@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import { ActorDiedError, ActorUnavailableError, CallTimeoutError } from '../../api/errors.ts'
 import { Counter, Relay, Store } from '../test-support/types.ts'
 
 const types = [Counter, Store, Relay]
 
-async function peers(names: string, seed = 1): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh(seed)
+async function peers(names: string, seed = 1): Promise<KernelMesh> {
+  const mesh = kernelMesh(seed)
   for (const name of names) await mesh.add(name, types)
   return mesh
 }
@@ -88,7 +88,7 @@ describe('lifecycle', () => {
         return 1
       }
     }
-    const mesh = runtimeMesh()
+    const mesh = kernelMesh()
     for (const name of ['a', 'b']) await mesh.add(name, [Broken])
     const error = await mesh.await(failure(mesh.node('a').runtime.ref(Broken, 'x').get()))
     expect(error).toBeInstanceOf(ActorDiedError)
@@ -96,7 +96,7 @@ describe('lifecycle', () => {
   })
 
   test('no owner: the call fails after its time-out, with the reason, the duration, and that nothing was executed', async () => {
-    const mesh = runtimeMesh()
+    const mesh = kernelMesh()
     await mesh.add('a', [Counter])
     for (const name of ['b', 'c', 'd']) await mesh.add(name, [])
     await mesh.await(mesh.node('b').runtime.ref('Counter', 'x').increment!(1))
@@ -119,7 +119,7 @@ describe('lifecycle', () => {
         await new Promise(() => {})
       }
     }
-    const mesh = runtimeMesh()
+    const mesh = kernelMesh()
     await mesh.add('a', [Slow])
     const error = (await mesh.await(
       failure(mesh.node('a').runtime.ref(Slow, 'x').with({ timeoutMs: 1000 }).wait()),
@@ -141,7 +141,7 @@ describe('lifecycle', () => {
         return ++this.state.n
       }
     }
-    const mesh = runtimeMesh(2)
+    const mesh = kernelMesh(2)
     for (const name of ['a', 'b', 'c']) await mesh.add(name, [Picky])
     const caller = () => [...mesh.nodes.values()][0]!.runtime.ref(Picky, 'x')
     await mesh.await(caller().bump())

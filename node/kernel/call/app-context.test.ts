@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { beforeEach, describe, expect, test } from 'vitest'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 
 /** The data of an app for each of its requests. */
@@ -21,10 +21,10 @@ class Shop extends Actor<{ orders: number }> {
 }
 
 describe("the app's AsyncLocalStorage and actors on the same peer", () => {
-  let mesh: RuntimeMesh
+  let mesh: KernelMesh
   const shop = () => mesh.node('a').runtime.ref(Shop, 'x')
   beforeEach(async () => {
-    mesh = runtimeMesh()
+    mesh = kernelMesh()
     await mesh.add('a', [Shop])
     await mesh.await(shop().order())
   })

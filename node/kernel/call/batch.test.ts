@@ -1,7 +1,7 @@
 // Calls that start together, for example with Promise.all, travel together and are written together.
 
 import { expect, test } from 'vitest'
-import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { ChunkReader, Lane } from '../../net/transport/chunks.ts'
 import { encodeService } from '../../net/transport/codec.ts'
 import { BATCH_BYTES } from '../../net/transport/limits.ts'
@@ -12,7 +12,7 @@ import { Counter } from '../test-support/types.ts'
 const CALLS = 100
 
 test(`${CALLS} calls of one tick leave in one write of their link, and their changes in a few blocks`, async () => {
-  const mesh = runtimeMesh(1)
+  const mesh = kernelMesh(1)
   await mesh.add('a', [])
   for (const name of ['b', 'c', 'd']) await mesh.add(name, [Counter])
   const { runtime, peer } = mesh.node('a')

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 
 /** The IDs that each method saw, also in runs that did not count. */
@@ -28,8 +28,8 @@ afterEach(() => {
   seen.length = 0
 })
 
-async function start(): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh(1)
+async function start(): Promise<KernelMesh> {
+  const mesh = kernelMesh(1)
   await mesh.add('app', [])
   for (const name of ['a', 'b', 'c', 'd']) await mesh.add(name, [Payment])
   return mesh

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import {
   ActorError,
   MailboxFullError,
@@ -14,8 +14,8 @@ import { Counter, Relay, Store } from '../test-support/types.ts'
 
 const types = [Counter, Store, Relay]
 
-async function threePeers(seed = 1): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh(seed)
+async function threePeers(seed = 1): Promise<KernelMesh> {
+  const mesh = kernelMesh(seed)
   for (const name of ['a', 'b', 'c']) await mesh.add(name, types)
   return mesh
 }
@@ -169,7 +169,7 @@ describe('calls', () => {
   })
 
   test('limits: the mailbox and the size of arguments', async () => {
-    const mesh = runtimeMesh()
+    const mesh = kernelMesh()
     await mesh.add('a', types, { limits: { mailboxLimit: 5, maxBytes: 1000 } })
     const { runtime } = mesh.node('a')
     const counter = runtime.ref(Counter, 'x')

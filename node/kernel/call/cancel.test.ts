@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import { CallCancelledError, StateError } from '../../api/errors.ts'
 import type { ServiceFrame } from '../../ports/ports.ts'
@@ -78,8 +78,8 @@ afterEach(() => {
   gates.clear()
 })
 
-async function threePeers(seed = 1): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh(seed)
+async function threePeers(seed = 1): Promise<KernelMesh> {
+  const mesh = kernelMesh(seed)
   for (const name of ['a', 'b', 'c']) await mesh.add(name, [Worker])
   return mesh
 }
@@ -94,11 +94,11 @@ const failure = async (call: Promise<unknown>): Promise<CallCancelledError> => {
 }
 
 /** A peer that is not the host of `Worker/x`. */
-const callerOf = (mesh: RuntimeMesh, actor = 'Worker/x'): string =>
+const callerOf = (mesh: KernelMesh, actor = 'Worker/x'): string =>
   ['a', 'b', 'c'].find((name) => name !== mesh.hostOf(actor))!
 
 /** Records every service frame that the peer sends from now on. */
-function tap(mesh: RuntimeMesh, name: string): { readonly to: string; readonly frame: ServiceFrame }[] {
+function tap(mesh: KernelMesh, name: string): { readonly to: string; readonly frame: ServiceFrame }[] {
   const { peer } = mesh.node(name)
   const sent: { to: string; frame: ServiceFrame }[] = []
   const send = peer.sendService.bind(peer)
@@ -271,7 +271,7 @@ describe('cancelled calls', () => {
   })
 
   test('if a replaced host abandons a nested call, its successor keeps the same call', async () => {
-    const mesh = runtimeMesh(3)
+    const mesh = kernelMesh(3)
     for (const name of ['a', 'b', 'c', 'd', 'e']) await mesh.add(name, name === 'a' ? [] : [Worker])
     const { runtime } = mesh.node('a')
     const x = runtime.ref('Worker', 'x')

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import type { ActorClass, DeactivateReason } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
@@ -58,12 +58,12 @@ class Own extends Actor<number[]> {
 }
 
 const TYPES = [Buffer, Unwritten, Own, Counter] as readonly ActorClass[]
-let mesh: RuntimeMesh
+let mesh: KernelMesh
 const pause = (ms: number): Promise<void> => new Promise((resolve) => void mesh.clock.set(ms, resolve))
 
 /** A runtime on the only peer of its own mesh. */
 async function alone() {
-  mesh = runtimeMesh()
+  mesh = kernelMesh()
   const { runtime } = await mesh.add('a', TYPES)
   return runtime
 }
@@ -140,7 +140,7 @@ test('a peer whose actors have ended serves nothing', async () => {
 })
 
 test('a peer that closes without the others names the actors whose last changes may be lost, and the reason', async () => {
-  mesh = runtimeMesh()
+  mesh = kernelMesh()
   const warnings: object[] = []
   const logger = {
     info: () => {},

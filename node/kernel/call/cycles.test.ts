@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { actorKey, bootId, peerId } from '../../../mesh/ids.ts'
 import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import type { ActorRef } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
@@ -73,18 +73,16 @@ class Reader extends Account {
 
 type Pair = [ActorRef<Account>, ActorRef<Account>]
 
-async function peers(seed = 1): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh(seed)
+async function peers(seed = 1): Promise<KernelMesh> {
+  const mesh = kernelMesh(seed)
   for (const name of 'abc') await mesh.add(name, [Account, Reader])
   return mesh
 }
-const outcomes = (
-  mesh: RuntimeMesh,
-  ...calls: Promise<unknown>[]
-): Promise<PromiseSettledResult<unknown>[]> => mesh.await(Promise.allSettled(calls))
+const outcomes = (mesh: KernelMesh, ...calls: Promise<unknown>[]): Promise<PromiseSettledResult<unknown>[]> =>
+  mesh.await(Promise.allSettled(calls))
 const refused = (all: readonly PromiseSettledResult<unknown>[]): readonly unknown[] =>
   all.flatMap((one) => (one.status === 'rejected' ? [one.reason] : []))
-async function total(mesh: RuntimeMesh, ...names: string[]): Promise<number> {
+async function total(mesh: KernelMesh, ...names: string[]): Promise<number> {
   let sum = 0
   for (const name of names) sum += await mesh.await(mesh.node('a').runtime.ref(Account, name).look())
   return sum

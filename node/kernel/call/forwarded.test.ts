@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 import { actorKey, bootId } from '../../../mesh/ids.ts'
-import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import { sleep } from '../../ports/timing.ts'
 import { forwarding } from './forwarded.ts'
 
 test('[lease-needs-a-waiter]: a holder stops waiting for the computation of a process that has gone, which then goes on alone', async () => {
-  const mesh = runtimeMesh()
+  const mesh = kernelMesh()
   class Trainer extends Actor<{ step: number }> {
     override state = { step: 0 }
     async train(): Promise<void> {

@@ -1,8 +1,7 @@
 import { inspect } from 'node:util'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { decode, decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
-import { createTestMesh } from '../../../testnet/in-process/index.ts'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import type { ActorRef, AnyRef } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import { type ActorError, ReentrantCallError } from '../../api/errors.ts'
@@ -52,8 +51,8 @@ class Book extends Actor<Contacts> {
 
 const types = [Book, Counter]
 
-async function start(names = ['a', 'b', 'c']): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh(5)
+async function start(names = ['a', 'b', 'c']): Promise<KernelMesh> {
+  const mesh = kernelMesh(5)
   for (const name of names) await mesh.add(name, types)
   return mesh
 }
@@ -164,61 +163,4 @@ test.each([
   expect(() => makeTarget('Counter', name, undefined, [])).toThrow(
     `an actor's name must be a text of 1 to 512 whole characters, not ${given}`,
   )
-})
-
-describe('the collections of a state find a reference by its actor', () => {
-  type Member = ActorRef<Counter>
-  class Club extends Actor {
-    static readonly options = { readOnly: ['has'] } as const
-    override state = { set: new Set<Member>(), dues: new Map<Member, number>(), list: [] as Member[] }
-    join(...members: Member[]) {
-      const { set, dues, list } = this.state
-      for (const member of members) {
-        set.add(member)
-        dues.set(member, (dues.get(member) ?? 0) + 1)
-        if (!list.includes(member)) list.push(member)
-      }
-      return [set.size, [...dues.values()], list.length]
-    }
-    leave(name: string) {
-      const { set, dues, list } = this.state
-      const member = this.context.actor(Counter, name).with({ timeoutMs: 5 })
-      const places = [list.indexOf(member), list.lastIndexOf(member), list.indexOf(member, 1)]
-      this.state.list = list.filter((_, at) => at !== places[0])
-      return [set.delete(member), dues.delete(member), set.has(member), ...places]
-    }
-    has(member: Member) {
-      return this.state.set.has(member)
-    }
-  }
-
-  async function club() {
-    const mesh = await createTestMesh({ actors: { Club, Counter } })
-    onTestFinished(() => mesh.close())
-    return { mesh, club: mesh.actor(Club, 'chess'), member: (name: string) => mesh.node.actor(Counter, name) }
-  }
-
-  test('within a call, in later calls, and after a crash', async () => {
-    const { mesh, club: chess, member } = await club()
-    expect(await chess.join(member('ada'), member('bob'), member('ada'))).toEqual([2, [2, 1], 2])
-    expect(await chess.join(mesh.node.actor(Counter, 'bob', 7))).toEqual([2, [2, 2], 2])
-    await mesh.crash(mesh.hostOf(chess))
-    expect(await chess.leave('ada')).toEqual([true, true, false, 0, 0, -1])
-    expect(await chess.leave('ada')).toEqual([false, false, false, -1, -1, -1])
-    expect(await chess.join(member('bob'), member('ada'))).toEqual([2, [3, 1], 2])
-  })
-
-  test('a watch follows such a look-up', async () => {
-    const { mesh, club: chess, member } = await club()
-    await chess.join(member('bob'))
-    const seen: (boolean | undefined)[] = []
-    const watch = chess.watch.has(member('ada'))
-    watch.subscribe(({ value }) => value === seen.at(-1) || seen.push(value))
-    for (const change of [() => {}, () => chess.join(member('ada')), () => chess.leave('ada')]) {
-      await change()
-      await mesh.settle()
-    }
-    watch.close()
-    expect(seen).toEqual([false, true, false])
-  })
 })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type ActorKey, peerId } from '../../../mesh/ids.ts'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import type { OwnState } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
@@ -84,15 +84,15 @@ class Page extends Actor<{ tasks: number }> implements OwnState<{ tasks: number 
   }
 }
 
-async function peers(names = 'abcd', seed = 1): Promise<RuntimeMesh> {
+async function peers(names = 'abcd', seed = 1): Promise<KernelMesh> {
   made = 0
   started = []
   broken = false
-  const mesh = runtimeMesh(seed)
+  const mesh = kernelMesh(seed)
   for (const name of names) await mesh.add(name, [Worker, Sneaky, Page, Counter])
   return mesh
 }
-const crash = async (mesh: RuntimeMesh, key: string): Promise<string> => {
+const crash = async (mesh: KernelMesh, key: string): Promise<string> => {
   const old = mesh.hostOf(key)
   mesh.crash(old)
   await mesh.untilTrue(() => mesh.hostOf(key) !== old && mesh.hostOf(key) !== '')
@@ -245,7 +245,7 @@ test('a getState that returns no plain object fails the call, with an explanatio
     loadState(): void {}
     go(): void {}
   }
-  const mesh = runtimeMesh(1)
+  const mesh = kernelMesh(1)
   for (const name of 'abc') await mesh.add(name, [Odd])
   const odd = mesh.node('a').runtime.ref(Odd, 'x')
   await mesh.await(odd.go())

@@ -1,23 +1,23 @@
 import { describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import {
-  type NodeInit,
-  type RuntimeMesh,
-  type RuntimeNode,
-  runtimeMesh,
-} from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+  type KernelMesh,
+  type KernelPeer,
+  type KernelPeerOptions,
+  kernelMesh,
+} from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import { ActorUnavailableError } from '../../api/errors.ts'
 import { Counter, Relay, Store } from '../test-support/types.ts'
 
 const types = [Counter, Store, Relay]
 
-async function peers(names: string, seed = 1, init: NodeInit = {}): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh(seed)
+async function peers(names: string, seed = 1, init: KernelPeerOptions = {}): Promise<KernelMesh> {
+  const mesh = kernelMesh(seed)
   for (const name of names) await mesh.add(name, types, init)
   return mesh
 }
-const other = (mesh: RuntimeMesh, not: string): RuntimeNode =>
+const other = (mesh: KernelMesh, not: string): KernelPeer =>
   [...mesh.nodes.values()].find((node) => node.peer.self !== not)!
 const failure = (promise: Promise<unknown>): Promise<unknown> =>
   promise.then(
@@ -50,7 +50,7 @@ describe('failover', () => {
     const mesh = await peers('abc')
     const { runtime, peer: head } = mesh.node('a')
     const { self } = mesh.node('b').peer
-    const late: ((to: RuntimeNode['peer']) => void)[] = []
+    const late: ((to: KernelPeer['peer']) => void)[] = []
     mesh.network.traceService = (from, to, frame) => {
       if (from === head.self && to === self) late.push((peer) => peer.service(from, head.boot, frame))
     }
@@ -61,7 +61,6 @@ describe('failover', () => {
     await mesh.await(counter.increment(1))
     await mesh.await(mesh.move('Counter/x', 'b'))
     await mesh.untilTrue(() => mesh.hostOf('Counter/x') === 'b')
-    await mesh.await(counter.presence('ada').seen())
     await mesh.await(runtime.transactions.run((tx) => tx.actor(Counter, 'x', 0).increment(1)))
     await mesh.await(runtime.has('Counter', 'x'))
     await mesh.await(counter.increment(1))
@@ -245,7 +244,7 @@ describe('failover', () => {
         throw new Error(`run ${runs}`)
       }
     }
-    const mesh = runtimeMesh()
+    const mesh = kernelMesh()
     for (const name of ['a', 'b', 'c']) await mesh.add(name, [Once])
     const caller = [...mesh.nodes.values()][0]!
     await mesh.await(caller.runtime.ref(Once, 'x').slow())
@@ -302,7 +301,7 @@ describe('failover', () => {
 test.each([0, 50])(
   'a shard that returns to its owner keeps its actors, with an idle time of %d ms',
   async (idleMs) => {
-    const mesh = runtimeMesh()
+    const mesh = kernelMesh()
     const { runtime, peer } = await mesh.add('a', [Counter], { limits: { idleMs } })
     await mesh.await(runtime.ref(Counter, 'x').increment(7))
     await mesh.clock.run(1000)

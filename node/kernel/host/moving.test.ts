@@ -1,7 +1,7 @@
 // Moves of an actor that is serving callers.
 
 import { expect, test } from 'vitest'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 
@@ -34,14 +34,14 @@ const KINDS = [
 ] as const
 
 const KEY = 'Import/x'
-let mesh: RuntimeMesh
+let mesh: KernelMesh
 let looks = 0
 const pause = (ms: number): Promise<void> => new Promise((resolve) => void mesh.clock.set(ms, resolve))
 const actor = (timeoutMs = 120_000) => mesh.node('app').runtime.ref(Import, 'x').with({ timeoutMs })
 
 async function start(type: typeof Import): Promise<void> {
   looks = 0
-  mesh = runtimeMesh()
+  mesh = kernelMesh()
   await mesh.add('app', [])
   for (const name of 'abc') await mesh.add(name, [type])
   await mesh.await(actor().run(0, 0))

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { ActorError } from '../../api/errors.ts'
@@ -39,14 +39,14 @@ class Sleeper extends Actor<{ count: number; text: string }> {
   }
 }
 
-async function peers(names: string, seed = 1): Promise<RuntimeMesh> {
+async function peers(names: string, seed = 1): Promise<KernelMesh> {
   made = 0
-  const mesh = runtimeMesh(seed)
+  const mesh = kernelMesh(seed)
   for (const name of names) await mesh.add(name, [Sleeper, Counter])
   return mesh
 }
-const host = (mesh: RuntimeMesh, name: string) => mesh.node(mesh.hostOf(`Sleeper/${name}`)).runtime
-const asleep = (mesh: RuntimeMesh, name: string): Promise<void> =>
+const host = (mesh: KernelMesh, name: string) => mesh.node(mesh.hostOf(`Sleeper/${name}`)).runtime
+const asleep = (mesh: KernelMesh, name: string): Promise<void> =>
   mesh.untilTrue(() => host(mesh, name).host.passive === 1 && host(mesh, name).host.count === 0)
 
 test('[sleep-only-saved]: an idle actor leaves memory, and the next call reads it back from this disk', async () => {

@@ -1,14 +1,14 @@
 // Actors that leave memory to make room. passivation.test.ts has those that fall idle.
 
 import { expect, test } from 'vitest'
-import { type NodeInit, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelPeerOptions, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { ACTOR_BYTES } from '../../limits/runtime-limits.ts'
 
 const roomFor = (small: number): number => (small + 0.5) * ACTOR_BYTES
 
-async function stage(init: NodeInit, options: ActorOptions = {}) {
+async function stage(init: KernelPeerOptions, options: ActorOptions = {}) {
   const left: string[] = []
   const door = Promise.withResolvers<void>()
   class Guest extends Actor {
@@ -27,7 +27,7 @@ async function stage(init: NodeInit, options: ActorOptions = {}) {
       return door.promise
     }
   }
-  const mesh = runtimeMesh()
+  const mesh = kernelMesh()
   const { runtime } = await mesh.add('a', [Guest], init)
   const guest = (name: string) => runtime.ref(Guest, name)
   /** Calls them one after the other. Resolves with those that have left since the last time. */

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { encode } from '../../../checkpoint/records/codec.ts'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { ActorError, MeshError } from '../../api/errors.ts'
@@ -42,8 +42,8 @@ class Odd extends Actor<{ n: number; starts: number }> {
 }
 let failing = 0
 
-async function peers(): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh()
+async function peers(): Promise<KernelMesh> {
+  const mesh = kernelMesh()
   for (const name of 'abc') await mesh.add(name, [Odd])
   return mesh
 }

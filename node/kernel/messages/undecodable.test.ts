@@ -5,14 +5,14 @@ import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { actorKey } from '../../../mesh/ids.ts'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Activation } from '../activation/activation.ts'
 import { Counter } from '../test-support/types.ts'
 import { CALL_SERVICE, readFrame } from './frames.ts'
 import { fromFrame } from './remote-error.ts'
 
-async function start(): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh(7)
+async function start(): Promise<KernelMesh> {
+  const mesh = kernelMesh(7)
   for (const name of ['a', 'b', 'c']) await mesh.add(name, [Counter])
   return mesh
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import { ActorError, CallTimeoutError } from '../../api/errors.ts'
 
@@ -38,8 +38,8 @@ class Street extends Actor {
   }
 }
 
-async function peers(): Promise<RuntimeMesh> {
-  const mesh = runtimeMesh()
+async function peers(): Promise<KernelMesh> {
+  const mesh = kernelMesh()
   for (const name of 'abc') await mesh.add(name, [Shelf, Shop, Street])
   return mesh
 }

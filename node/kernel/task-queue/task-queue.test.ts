@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { StateError, TaskQueueFullError, UnknownMethodError } from '../../api/errors.ts'
 import type { AlarmFailed, SendFailed } from '../../ports/runtime-events.ts'
 import { attempts, Inbox, runs, Sender } from '../test-support/task-queue-types.ts'
@@ -10,7 +10,7 @@ beforeEach(() => {
 })
 
 interface Stage {
-  readonly mesh: RuntimeMesh
+  readonly mesh: KernelMesh
   readonly sends: SendFailed[]
   readonly alarms: AlarmFailed[]
   readonly sender: ReturnType<typeof senderOf>
@@ -20,12 +20,12 @@ interface Stage {
   sent(): Promise<void>
 }
 
-const senderOf = (mesh: RuntimeMesh, name = 's') => first(mesh).runtime.ref(Sender, name)
+const senderOf = (mesh: KernelMesh, name = 's') => first(mesh).runtime.ref(Sender, name)
 /** The app's peer, which runs no actors and never crashes. */
-const first = (mesh: RuntimeMesh) => mesh.node('app')
+const first = (mesh: KernelMesh) => mesh.node('app')
 
 async function stage(names = 'abcd', seed = 1): Promise<Stage> {
-  const mesh = runtimeMesh(seed)
+  const mesh = kernelMesh(seed)
   const sends: SendFailed[] = []
   const alarms: AlarmFailed[] = []
   const events = {
@@ -358,7 +358,7 @@ describe('alarms', () => {
         if (kind === 'large') this.schedule.after(1, 'ring', 'x'.repeat(70_000))
       }
     }
-    const mesh = runtimeMesh()
+    const mesh = kernelMesh()
     await mesh.add('a', [Wrong])
     const { runtime } = mesh.node('a')
     const wrong = (kind: string): Promise<unknown> => mesh.await(failure(runtime.ref(Wrong, 'w').wrong(kind)))

@@ -1,10 +1,10 @@
 // Causes random faults in a simulated mesh, one at a time. A majority never disappears for good.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { RuntimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import type { KernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 
 export interface TroubleInit {
-  readonly mesh: RuntimeMesh
+  readonly mesh: KernelMesh
   readonly random: () => number
   readonly peers: readonly string[]
   /** Peers whose processes never crash, because the test makes its calls from them. */

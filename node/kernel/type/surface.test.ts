@@ -1,7 +1,7 @@
 // Only the intended methods of an actor can be called, whatever name a caller uses.
 
 import { beforeEach, expect, test } from 'vitest'
-import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 
 class Base extends Actor<{ paid: number; rung: number }> {
@@ -62,9 +62,9 @@ const HIDDEN = [
   ...['audit', 'field', 'balance', 'Symbol.iterator', '#secret', '_ring', ''],
 ]
 
-let mesh: RuntimeMesh
+let mesh: KernelMesh
 beforeEach(async () => {
-  mesh = runtimeMesh()
+  mesh = kernelMesh()
   await mesh.add('host', [Account])
   await mesh.add('other', []) // this peer does not know the class, so the host has to refuse
   await mesh.await(mesh.node('host').runtime.call('Account', 'other', 'pay', [1]))
@@ -80,13 +80,14 @@ test.each(HIDDEN)('%j can be called from nowhere', async (method) => {
 
 test.each(OF_THE_RUNTIME)('%s can be called or sent by no actor', async (method) => {
   const account = mesh.node('host').runtime.ref(Account, 'x')
+  const other = mesh.node('host').runtime.ref(Account, 'other')
+  await mesh.await(other.pay(2))
   await expect(mesh.await(account.callOther(method))).rejects.toMatchObject({
     cause: { code: 'UNKNOWN_METHOD' },
   })
   await mesh.await(account.sendOther(method)).catch(() => {})
   await mesh.clock.run(1000)
-  const { records } = await mesh.await(mesh.node('host').runtime.ref('Account', 'other').history())
-  expect(records.map(({ kind }) => kind)).not.toContain('restore')
+  expect(await mesh.await(other.pay(0))).toBe(3) // A restore of record 1 would have undone the second payment.
 })
 
 test('inherited methods can be called, and alarms can call methods that others cannot', async () => {

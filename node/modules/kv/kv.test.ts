@@ -3,6 +3,7 @@ import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-
 import { Actor } from '../../api/actor.ts'
 import { CallExpiredError, type MeshError } from '../../api/errors.ts'
 import type { KeyValueStore, KvChange } from '../../api/kv.ts'
+import { boxes, REFUSED } from '../../kernel/test-support/boxes.ts'
 import { Counter } from '../../kernel/test-support/types.ts'
 import { KeyValue } from './kv.ts'
 import { KV_KEY_BYTES, KV_VALUE_BYTES, shardOf } from './limits.ts'
@@ -314,4 +315,20 @@ test('a read that expired because its peer was fenced is repeated', async () => 
   const kv = new KeyValue({ call, clock: { now: () => 0 } } as never)
   await expect(kv.get('key')).resolves.toBeUndefined()
   expect(call).toHaveBeenCalledTimes(2)
+})
+
+test('[full-disk-refuses-growth]: a key can be deleted, but not put', async () => {
+  const { mesh, runtime, disk } = await boxes(runtimeMesh())
+  await disk('low')
+  await mesh.await(runtime.kv.put('key', 1))
+  await disk('full')
+  await expect(mesh.await(runtime.kv.put('other', 1))).rejects.toMatchObject(REFUSED)
+  expect(await mesh.await(runtime.kv.delete('key'))).toBe(true)
+})
+
+test('reads write nothing', async () => {
+  const mesh = await peers('abc')
+  const kv = kvAt(mesh, 'c')
+  expect(await mesh.await(Promise.all([kv.get('key'), kv.keys()]))).toEqual([undefined, []])
+  for (const name of 'abc') expect(await mesh.blocksOf(name)).toBe(0)
 })

@@ -640,3 +640,23 @@ describe('a class with its own fields', () => {
     expect(seen.last).toMatchObject({ value: [1], isOver: false })
   })
 })
+
+test('a host that has no registry yet survives the frames of a presence that were meant for its last boot', async () => {
+  const { mesh, host, near, room, run } = await stage()
+  const [{ peer: sender }, { self }] = [mesh.node(near), mesh.node(host).peer]
+  const late: (() => void)[] = []
+  mesh.network.traceService = (from, to, frame) => {
+    if (from === near && to === host) late.push(() => mesh.node(host).peer.service(from, sender.boot, frame))
+  }
+  await mesh.await(room.presence('ada').seen())
+  mesh.isolate(host)
+  mesh.crash(host)
+  await mesh.start(self)
+  await run(100)
+  expect(mesh.node(host).peer.registry).toBeUndefined()
+  expect(late).not.toEqual([])
+  for (const deliver of late.splice(0)) deliver()
+  await run(1000)
+  mesh.network.heal()
+  expect(await mesh.await(room.count())).toBe(1)
+})

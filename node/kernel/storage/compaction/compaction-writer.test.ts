@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { runtimeMesh } from '../../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { kernelMesh } from '../../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../../api/actor.ts'
 import { Residents } from '../../host/residents.ts'
 
@@ -17,7 +17,7 @@ async function stage(idleMs = 1000) {
       return this.state.lines.join()
     }
   }
-  const mesh = runtimeMesh()
+  const mesh = kernelMesh()
   for (const name of 'kl') await mesh.add(name, [])
   await mesh.add('a', [Note])
   const { runtime } = mesh.node('k')

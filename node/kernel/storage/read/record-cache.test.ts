@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { runtimeMesh } from '../../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { kernelMesh } from '../../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../../api/actor.ts'
 
 class List extends Actor {
@@ -14,33 +14,29 @@ class List extends Actor {
 }
 
 async function stage(recordBytes: number) {
-  const mesh = runtimeMesh()
+  const mesh = kernelMesh()
   for (const name of 'ab') await mesh.add(name, [List], { limits: { recordBytes } })
   const { runtime } = mesh.node('a')
   const list = runtime.ref(List, 'x')
   const asleep = () =>
     mesh.untilTrue(() => [...mesh.nodes.values()].every(({ runtime }) => runtime.host.count === 0))
-  const both = async () => [
-    await mesh.await(runtime.queries.states(List, ['x'])),
-    await mesh.await(list.all()),
-  ]
-  return { mesh, list, asleep, both }
+  return { mesh, list, asleep }
 }
 
 test.each([
   [1e6, false],
   [0, true],
 ])('with %i bytes for records, a small actor wakes by a read of the store: %s', async (bytes, isRead) => {
-  const { mesh, list, asleep, both } = await stage(bytes)
+  const { mesh, list, asleep } = await stage(bytes)
   await mesh.await(list.add('first'))
   await asleep()
   const reads = [...mesh.peers.values()].map(({ store }) => vi.spyOn(store, 'read'))
-  expect(await both()).toEqual([[{ items: ['first'] }], ['first']])
+  expect(await mesh.await(list.all())).toEqual(['first'])
   expect(reads.some(({ mock }) => mock.calls.length > 0)).toBe(isRead)
 })
 
 test('[cache-has-same-chain]: an actor that returns to a host has what it did elsewhere', async () => {
-  const { mesh, list, asleep, both } = await stage(1e6)
+  const { mesh, list, asleep } = await stage(1e6)
   const items: string[] = []
   for (let n = 0; n < 30; n++) {
     items.push(`${n}`)
@@ -50,6 +46,6 @@ test('[cache-has-same-chain]: an actor that returns to a host has what it did el
     if (n % 3 === 0) void mesh.move('List/x')
     if (n % 3 === 0) await mesh.untilTrue(() => ![host, ''].includes(mesh.hostOf('List/x')))
     if (n % 7 === 0) await mesh.await(mesh.roll(host))
-    expect(await both()).toEqual([[{ items }], items])
+    expect(await mesh.await(list.all())).toEqual(items)
   }
 })

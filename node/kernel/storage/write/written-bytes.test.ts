@@ -2,7 +2,7 @@
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { expect, onTestFinished, test } from 'vitest'
-import { runtimeMesh } from '../../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { kernelMesh } from '../../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../../api/actor.ts'
 import type { ActorOptions } from '../../../api/actor-options.ts'
 import type { BlockAppended } from '../../../api/channels.ts'
@@ -25,7 +25,7 @@ class Chat extends Actor<{ history: string[]; last: number }> {
 }
 
 async function chatOf(bytes: number) {
-  const mesh = runtimeMesh()
+  const mesh = kernelMesh()
   for (const name of 'abc') await mesh.add(name, [Chat])
   await mesh.await(mesh.node('a').runtime.ref(Chat, 'x').fill(bytes))
   await mesh.clock.run(10_000)

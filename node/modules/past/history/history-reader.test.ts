@@ -22,6 +22,9 @@ class Diary extends Actor<{ lines: string[] }> {
   all(): readonly string[] {
     return this.state.lines
   }
+  async tell(name: string, method: string): Promise<void> {
+    await this.context.actor('Diary', name).send[method]!(1)
+  }
   arm(): void {
     this.schedule.after(10, this.write, 'rung')
   }
@@ -282,4 +285,13 @@ test('a state of an older version is migrated when it is restored', async () => 
   expect(await mesh.await(ref.all())).toEqual(['day of one', 'day of two'])
   await mesh.await(restoreOne(mesh.node('b').runtime.past.backups, 'Diary', 'x', { record: 2 }))
   expect(await mesh.await(ref.all())).toEqual(['day of one'])
+})
+
+test('no actor can send a restore to another', async () => {
+  const mesh = await peers('a')
+  await mesh.await(diary(mesh, 'a').write('one'))
+  await mesh.await(diary(mesh, 'a', 'other').tell('x', '#restore')).catch(() => {})
+  await mesh.clock.run(1000)
+  const { records } = await mesh.await(diary(mesh, 'a').history())
+  expect(records.map(({ kind }) => kind)).not.toContain('restore')
 })

@@ -243,3 +243,29 @@ test('a state that cannot be downgraded fails a read of its name at once, and is
   expect((await mesh.await(open.page({ states: true }))).rows.map(({ name }) => name)).toEqual(['t0', 't2'])
   expect(await mesh.await(runtime.queries.states(Second, ['t1']))).toMatchObject([{ coins: 11 }])
 })
+
+test.each([
+  [1e6, false],
+  [0, true],
+])(
+  '[cache-has-same-chain]: with %i bytes for records, a sleeper is read from the store: %s',
+  async (recordBytes, isRead) => {
+    const mesh = runtimeMesh()
+    for (const name of 'ab') await mesh.add(name, [Ticket], { limits: { recordBytes } })
+    const { runtime } = mesh.node('a')
+    const reads = [...mesh.peers.values()].map(({ store }) => vi.spyOn(store, 'read'))
+    for (let at = 1; at <= 30; at++) {
+      await mesh.await(runtime.ref(Ticket, 'x').set({ at }))
+      await mesh.untilTrue(() => [...mesh.nodes.values()].every(({ runtime }) => runtime.host.count === 0))
+      const host = mesh.hostOf('Ticket/x')
+      if (at % 3 === 0) void mesh.move('Ticket/x')
+      if (at % 3 === 0) await mesh.untilTrue(() => ![host, ''].includes(mesh.hostOf('Ticket/x')))
+      if (at % 7 === 0) await mesh.await(mesh.roll(host))
+      for (const read of reads) read.mockClear()
+      expect(await mesh.await(runtime.queries.states(Ticket, ['x']))).toEqual([
+        { isOpen: true, at, coins: 10 },
+      ])
+      if (at === 1) expect(reads.some(({ mock }) => mock.calls.length > 0)).toBe(isRead)
+    }
+  },
+)

@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 import { rolldown } from 'rolldown'
 import { afterEach, expect, test } from 'vitest'
 
-const PACKAGE = new URL('../../index.ts', import.meta.url).href
+const PACKAGE = new URL('../index.ts', import.meta.url).href
 const run = (file: string, cwd: string) => promisify(execFile)(process.execPath, [file], { cwd })
 
 const dirs: string[] = []

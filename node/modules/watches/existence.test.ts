@@ -1,0 +1,53 @@
+// No watch and no presence learns of a creation or a deletion that is lost with its host.
+
+import { describe, expect, test, vi } from 'vitest'
+import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { rooms } from '../../kernel/test-support/rooms.ts'
+
+describe.each([{}, { checkpoint: 'manual' }, { transactions: ['post', 'close'] }] as const)(
+  '%j',
+  (options) => {
+    test('a presence outlasts a lost creation', async () => {
+      const { mesh, room, own, unsaved, acrossCrash } = await rooms(runtimeMesh(), options)
+      const [ended, presence] = [vi.fn(), room.presence('ada')]
+      void presence.ended.then(ended)
+      await unsaved(() => own.post())
+      await acrossCrash(presence.seen())
+      await mesh.await(room.post())
+      await mesh.await(presence.seen())
+      expect(ended).not.toHaveBeenCalled()
+    })
+    test('a presence and has outlast a lost deletion', async () => {
+      const { mesh, app, room, own, unsaved, acrossCrash } = await rooms(runtimeMesh(), options)
+      await mesh.await(room.post())
+      const ended = vi.fn()
+      void room.presence('ada').ended.then(ended)
+      await unsaved(() => own.close())
+      expect(await acrossCrash(Promise.all([app.has('Room', 'x'), room.count()]))).toEqual([true, 1])
+      expect(ended).not.toHaveBeenCalled()
+    })
+  },
+)
+
+test('a presence outlasts a lost second creation', async () => {
+  const { mesh, app, room, own, unsaved, acrossCrash } = await rooms(runtimeMesh())
+  await mesh.await(room.post())
+  await mesh.await(app.delete('Room', 'x'))
+  await unsaved(() => own.post())
+  const ended = vi.fn()
+  void room.presence('ada').ended.then(ended)
+  expect(await acrossCrash(app.has('Room', 'x'))).toBe(false)
+  expect(ended).not.toHaveBeenCalled()
+})
+
+test('a watch shows no stand-in for a kept name during a creation that is lost', async () => {
+  const { room, doomed, unsaved, acrossCrash, stop } = await rooms(runtimeMesh(), {}, true)
+  await stop()
+  await unsaved(() => doomed.create('Room', 'x'))
+  const seen: unknown[] = []
+  room.watch.count().subscribe(({ hasValue, value, error }) => {
+    if (error || hasValue) seen.push(error?.name ?? value)
+  })
+  await acrossCrash(Promise.resolve())
+  expect(seen).toEqual(['ActorDiedError'])
+})
