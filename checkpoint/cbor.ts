@@ -33,7 +33,7 @@ export const SET_TAG = 258
 /** A Map where other maps are objects. */
 export const MAP_TAG = 259
 export const REFERENCE_TAG = 43_121
-/** The special forms of records/exact.ts. */
+/** The special forms of records/codec.ts. */
 export const SPECIAL_TAG = 43_122
 
 /** The tag of an object that defines its keys: `[tag, keys, ...values]`. Later objects have that tag, and only values. */

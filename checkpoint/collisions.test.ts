@@ -1,9 +1,8 @@
 import { expect, test } from 'vitest'
 import { readPlain } from './cbor-reader.ts'
 import { writePlain } from './cbor-writer.ts'
-import { collide, MAX_HASHED_LENGTH } from './collisions.ts'
+import { collide, MAX_HASHED_LENGTH, wouldCrowd } from './collisions.ts'
 import { decodeArguments, decodeUser, encode } from './records/codec.ts'
-import { wouldCrowd } from './records/crowding.ts'
 import { KEYS, PIECES, patched } from './records/patches.ts'
 import { colliding } from './test-support/colliding.ts'
 

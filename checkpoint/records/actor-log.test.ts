@@ -7,13 +7,14 @@ import { describe, expect, test } from 'vitest'
 import { bootId, logKey, parseActorKey, peerId } from '../../mesh/ids.ts'
 import { MemoryDisk } from '../store/memory-disk.ts'
 import { openMemoryStore } from '../store/memory-store.ts'
-import { ActorLog, type Slicing } from './actor-log.ts'
+import { ActorLog } from './actor-log.ts'
 import { CallTable } from './call-table.ts'
 import { decode, encode } from './codec.ts'
 import { type ActorEpoch, JournalInventory } from './journal-inventory.ts'
 import { KEYS, PIECES, VALUE } from './patches.ts'
 import { cut, encodeBlock, type RecordPart, readHeader, UnreadableBlock } from './records.ts'
 import { replay } from './replay.ts'
+import type { Slicing } from './slices.ts'
 
 const life: ActorEpoch = { actor: parseActorKey('T/x'), incarnation: 1, epoch: 3 }
 const caller = bootId(peerId('p'), 'n')
@@ -258,6 +259,16 @@ describe('actor log', () => {
       expect(log.take(J).map(({ head }) => head.sequence)).toEqual([4, 5])
     })
 
+    test('leave no gap if they become a snapshot before the first record is taken', () => {
+      for (let changes = 1; changes < 60; changes++) {
+        const log = makeLog(initial())
+        void log.writeSnapshot()
+        for (let n = 0; n < changes; n++) log.commit(appending(n, n), undefined, [], true)
+        const block = encodeBlock(log.take(J).flatMap((record) => cut(record)))
+        expect(replay(life, [block])?.state).toEqual(log.state)
+      }
+    })
+
     test('take a limited amount of memory, because many of them become one snapshot', () => {
       const { log, defer, marked } = started()
       for (let n = 0; n < 10_000; n++) defer(n)
@@ -286,7 +297,7 @@ describe('actor log', () => {
 
   test('[hand-over-is-last] a hand-over that is written again ends with its last copy', async () => {
     const log = makeLog(initial())
-    const handedOver = log.handOver()
+    const handedOver = log.handOver().then(() => log.durable)
     const [first] = log.take(J)
     log.rolled(J)
     const [again] = log.take(J)
@@ -294,7 +305,7 @@ describe('actor log', () => {
     log.acknowledged(first!.head.sequence, J, 0)
     await new Promise(setImmediate)
     log.acknowledged(again!.head.sequence, J, 1)
-    expect(await handedOver).toEqual({ journal: J, blockNumber: 1 })
+    expect(await handedOver).toBe(again!.head.sequence)
   })
 
   test('[rewrite-after-roll] a roll asks for one snapshot, and only if records of that journal are not acknowledged', () => {
@@ -436,7 +447,7 @@ describe('actor log', () => {
     const second = log.writeSnapshot()
     log.acknowledged(1, J, 0)
     await first
-    expect(log.position).toEqual({ journal: J, blockNumber: 0 })
+    expect(log.acknowledgedIn).toBe(J)
     log.fail(new Error('fenced'))
     await expect(second).rejects.toThrow('fenced')
     await expect(log.whenDurable(1)).rejects.toThrow('fenced')

@@ -21,7 +21,7 @@
 // - [rewrite-after-roll] No caller waits for a rolled journal, whose replicas may be gone. If records there are not
 //   acknowledged yet, they are written into the next one at once. The first acknowledgement counts.
 
-import { invariant, type Stoppable } from '../../mesh/invariant.ts'
+import { invariant, must, type Stoppable } from '../../mesh/invariant.ts'
 import type { CallerId, LogKey, Tally } from '../mesh-types.ts'
 import type { RecordSource } from './batcher.ts'
 import type { CallTable, CallTableData, SettledCall } from './call-table.ts'
@@ -48,32 +48,26 @@ import {
   wakeTimeOf,
 } from './records.ts'
 import type { MakeRef } from './reference.ts'
-import type { Stored, StoredState } from './replay.ts'
-import { inSlices } from './slices.ts'
+import type { Replayed, Stored } from './replay.ts'
+import { inSlices, type Slicing } from './slices.ts'
 import { StateCopies, type StateCopy } from './state-copies.ts'
 import { TaskQueue, type TaskQueueChange } from './task-queue.ts'
 
-/** The number of changes that a snapshot lists. After a backlog it may contain many more. */
+/** The most changes that a snapshot lists for the history. After a backlog, it may contain many more. */
 const MAX_FOLDED = 100
-/** A few states of this size fill a block. */
+/** From this size on, a snapshot without a change yields to other records [large-copies-yield]: a few of them fill a block. */
 const LARGE_COPY_BYTES = 16 * 1024
 
-/** Waking a small actor reads at most this many blocks. With more, it writes a snapshot before it sleeps. */
+/** Waking a small actor reads at most this many blocks. If its chain has more, the actor writes a snapshot before it sleeps. */
 const MOST_BLOCKS = 9
-
-/** The place of an acknowledged record. */
-export interface Position {
-  readonly journal: LogKey
-  readonly blockNumber: number
-}
 
 interface Pending {
   readonly sequence: number
-  /** Undefined for a snapshot that carries no change. */
+  /** Undefined in a snapshot or hand-over record, which only repeats the state. */
   readonly change?: Change
   readonly tags?: Tags | undefined
   readonly kind: RecordKind
-  /** Set if a delta without a change will do instead of the snapshot or hand-over record. */
+  /** Set if a delta without a change may be written instead of the snapshot or hand-over record, to spare a large state. */
   readonly asDelta?: { readonly unrecorded: CallTableData | undefined }
 }
 
@@ -82,32 +76,22 @@ interface Change {
   /** Undefined without a caller: the actor ran an alarm, or its task queue changed. */
   readonly call: SettledCall | undefined
   readonly taskQueue: readonly TaskQueueChange[]
-  /** The method that made the change; empty if there was no call. */
+  /** The record's label in the history, mostly the name of the method. Empty if there was no call. */
   readonly method: string
   readonly key: SettledKey | undefined
   readonly fields?: readonly string[]
 }
 
-/** How snapshots of large states are made. */
-export interface Slicing {
-  /** States of about this size and more are encoded in slices… */
-  readonly largeBytes: number
-  /** …of about this many bytes each. */
-  readonly sliceBytes: number
-  /** Lets other work run between two slices. */
-  readonly pause: () => Promise<void>
-}
-
 /** A snapshot's metadata, captured with its state [atomic-log-step], [consistent-sliced-snapshot]. */
 interface Snapshot {
   readonly head: RecordHead
-  /** The number of changes of {@link ActorLog.unrecorded} that it contains; -1 if it lacks that table. */
+  /** `changes` of {@link ActorLog.unrecorded} when the snapshot was taken; -1 if the snapshot leaves that table out. */
   readonly unrecorded: number
   readonly folded: readonly FoldedChange[]
   readonly tags: Tags | undefined
 }
 
-/** A large snapshot. Without parts it is not finished yet. */
+/** A snapshot that is encoded in slices. `parts` is undefined until the last slice is done. */
 interface Making {
   readonly snapshot: Snapshot
   parts: readonly Uint8Array[] | undefined
@@ -126,55 +110,39 @@ interface Waiter {
 }
 
 /** What a log begins with: the result of a replay, or the first state of a new actor. */
-export interface LogContents extends Pick<Tags, 'absence' | 'endedAt' | 'changedAt'> {
+export interface LogContents extends Partial<Omit<Replayed, 'kind' | 'endsWithCall'>> {
   readonly state: object
-  /** Version of the class that the state belongs to. Default 0. */
-  readonly version?: number
-  /** See {@link StoredState.fields}. Default: none. */
-  readonly fields?: readonly string[]
   readonly calls: CallTable
-  /** Answers of calls that changed nothing, if the snapshot has them. */
-  readonly unrecorded?: CallTable
-  readonly keys?: KeyTable | undefined
-  /** The encoded arguments of the constructor, if there are any. */
-  readonly init?: Uint8Array | undefined
-  /** That of the record from which it was restored. */
-  readonly wakeAt?: number | undefined
-  /** Default: an empty one. */
-  readonly taskQueue?: TaskQueue
-  /** Sequence of the record from which the state was restored; 0 for a new actor, whose state is not written yet. */
+  /** The sequence of the record from which the state was restored; 0 for a new actor, whose state is not written yet. */
   readonly sequence: number
-  /** The records that were restored, and their weight. With them, the next record may be a delta. */
+  /** Where the restored records are. With `written` and `chain`, the next record may be a delta. */
   readonly written?: Link
-  readonly chain?: Chain
-  /** About the size of the encoded state, if it is known. */
-  readonly bytes?: number
 }
 
 export interface ActorLogOptions {
   readonly life: ActorEpoch
-  /** What to halt if an invariant is broken, or a record cannot be made. */
+  /** Is halted if an invariant is broken, or a record cannot be encoded. */
   readonly owner?: Stoppable
-  /** A snapshot up to this size is small [snapshot-or-base-first]. Default: all are. */
+  /** A state whose snapshot has at most this size is written whole into each new journal. Default: every state is. */
   readonly smallBytes?: number | undefined
-  /** How a delta names the end of that chain. Undefined if nothing may build on it. */
+  /** The base by which a delta refers to the end of `last`. Undefined if nothing may build on that link. */
   readonly baseOf?: (last: Link) => Base | undefined
   /** Default: every snapshot is made at once. */
   readonly slicing?: Slicing | undefined
   /** Whether a caller is refused for ever, so that its results need not be kept. */
   readonly isGone: (caller: CallerId) => boolean
-  /** Makes references in changes usable. Without it, a change must not contain any. */
+  /** Turns the stored references to actors in a patch into usable ones. Without `makeRef`, a patch must not contain any. */
   readonly makeRef?: MakeRef
   /** Called when the next record creates or deletes the actor. Returns that record's tally. */
   readonly count?: (change: 'created' | 'deleted', log: ActorLog) => Tally | undefined
-  /** The next owner starts the actor even if nothing is due, unless it was passivated. */
+  /** The next owner starts the actor even if nothing is due, unless the actor was passivated. */
   readonly staysAwake?: boolean
   readonly onChange?: OnChange | undefined
-  /** Called before a record changes the state or the existence. The function that it returns is called after that. */
+  /** Called before a record changes the state, or creates or deletes the actor. The returned function is called afterwards. */
   readonly observe?: (log: ActorLog) => (() => void) | undefined
-  /** The ordinal of a journal. Without it, no record says where the last change was. */
+  /** The ordinal of a journal. Without `ordinalOf`, no new {@link Tags.changedAt} is written. */
   readonly ordinalOf?: (journal: LogKey) => number | undefined
-  /** Asks for {@link ActorLog.take} soon. */
+  /** Tells the batcher that there are records to write. The batcher calls {@link ActorLog.take} soon. */
   readonly mark: (source: RecordSource) => void
 }
 
@@ -195,16 +163,16 @@ export class ActorLog implements RecordSource {
   readonly taskQueue: TaskQueue
   /** Answers of calls that changed nothing. They are no part of the state, and are written only at passivation. */
   unrecorded: CallTable | undefined
-  /** Undefined until it is needed: most actors never get a call with a key. */
+  /** Undefined until the first call with an idempotency key or a session: most actors never get such a call. */
   keys: KeyTable | undefined
-  /** Set when the actor is passivated, and cleared when it wakes or changes [record-says-when-due]. */
+  /** When a passivated actor has to wake [record-says-when-due]. Cleared when the actor wakes or changes. */
   wakeAt: number | undefined
-  /** The memory of what others cache for as long as this log lives. It counts in the actor's weight. */
+  /** The bytes that modules cache for as long as this log lives. They count in the actor's weight. */
   cachedBytes = 0
   #endedAt: number | undefined
   #absence: Absence | undefined
   #existenceChanged = 0
-  /** The place of the last record that has changed the state or the existence. Until it is acknowledged, its sequence. */
+  /** Where the last record is that changed the state or the absence. Until that record is acknowledged, its sequence instead. */
   #changedAt: Place | number
   /** Every record carries this tally until record `sequence` is acknowledged. */
   #tally: { readonly tally: Tally | undefined; readonly sequence: number } | undefined
@@ -220,11 +188,11 @@ export class ActorLog implements RecordSource {
   #revision = 0
   #durable: number
   #pending: Pending[] = []
-  /** Size of the pending changes. */
+  /** The size of the deferred changes in `#pending`. */
   #pendingBytes = 0
-  /** The batcher has been asked to write the records up to this one [deferred-gets-written]. */
-  #asked: number
-  /** The last record that was taken for a journal, until it is acknowledged. */
+  /** The batcher has been asked to write the records up to this sequence. Later ones are deferred [deferred-gets-written]. */
+  #requested: number
+  /** The sequence of the last record that the batcher has taken. Undefined once that record is acknowledged. */
   #unacknowledged: number | undefined
   #waiters: Waiter[] = []
   #failure: { readonly error: unknown } | undefined
@@ -232,17 +200,19 @@ export class ActorLog implements RecordSource {
   #journal: LogKey | undefined
   #chain: Chain
   #end: ChainEnd
-  /** Changes have ended the chain before this one within two journals, and not by making the state larger. */
+  /** The previous chain lasted two journals at most before changes led to a snapshot, though the state had not grown much. */
   #wasShortLived = false
-  #position: Position | undefined
+  #acknowledgedIn: LogKey | undefined
   #isHandedOver = false
-  /** The number of changes of {@link unrecorded} that are written. Only the last record of a passivated actor has them. */
+  /**
+   * `changes` of {@link unrecorded} when that table was last written. Only the last record of a passivated actor has the table.
+   */
   #unrecordedWritten = 0
   /** About the size of the state. Grows with each change, until a snapshot measures it. */
   #stateBytes: number
-  #making: Making | undefined
-  /** Record 1, whose state is held until it is taken. */
-  #first: First | undefined
+  #sliced: Making | undefined
+  /** The state and tables of a new actor's record 1. They are held until the batcher takes that record. */
+  #initial: First | undefined
 
   constructor(contents: LogContents, options: ActorLogOptions) {
     const { sequence, written } = contents
@@ -259,7 +229,7 @@ export class ActorLog implements RecordSource {
     this.#copies = new StateCopies(contents.state)
     this.#version = contents.version ?? 0
     this.#fields = contents.fields ?? []
-    this.#sequence = this.#durable = this.#asked = sequence
+    this.#sequence = this.#durable = this.#requested = sequence
     this.#changed = Math.max(sequence, 1)
     this.#stateBytes = contents.bytes ?? 0
     this.#unrecordedWritten = this.unrecorded?.changes ?? 0
@@ -268,7 +238,7 @@ export class ActorLog implements RecordSource {
     if (written?.epoch === options.life.epoch && options.baseOf?.(written)) this.#journal = written.journal
   }
 
-  /** The next change alters it in place. To read it for longer, hold {@link copy}. */
+  /** The next change alters this object in place. To read the state after an `await`, hold {@link copy}. */
   get state(): object {
     return this.copy.state
   }
@@ -286,18 +256,18 @@ export class ActorLog implements RecordSource {
   get endedAt(): number | undefined {
     return this.#endedAt
   }
-  /** See {@link Tags.changedAt}. Undefined while that record is not acknowledged. */
+  /** See {@link Tags.changedAt}. Undefined while the record of the last change is not acknowledged. */
   get changedAt(): Place | undefined {
     return typeof this.#changedAt === 'number' ? undefined : this.#changedAt
   }
   get isHalted(): boolean {
     return this.taskQueue.health.haltedBy !== ''
   }
-  /** The last record that has changed {@link absence} since the log was loaded; else 0. */
+  /** The sequence of the last record that has changed {@link absence} since the log was loaded; else 0. */
   get existenceChanged(): number {
     return this.#existenceChanged
   }
-  /** Between {@link create} and its record. */
+  /** True from {@link create} until the record of the creation is committed. */
   get isBeingCreated(): boolean {
     return this.#existenceChanged > this.#sequence
   }
@@ -313,7 +283,7 @@ export class ActorLog implements RecordSource {
   get sequence(): number {
     return this.#sequence
   }
-  /** The last record that made or changed something. Any later ones only repeat it, or forget a decision. */
+  /** The sequence of the last record with a change. Later records only repeat the state, or forget a transaction's decision. */
   get changed(): number {
     return this.#changed
   }
@@ -326,22 +296,19 @@ export class ActorLog implements RecordSource {
     return this.#stateBytes
   }
   get isLargeCopy(): boolean {
-    return (
-      this.#stateBytes >= LARGE_COPY_BYTES &&
-      this.#pending.every(({ change, asDelta }) => !change && !asDelta)
-    )
+    return this.bytes >= LARGE_COPY_BYTES && this.#pending.every(({ change, asDelta }) => !change && !asDelta)
   }
 
   /** The last acknowledged sequence. */
   get durable(): number {
     return this.#durable
   }
-  /** Undefined until a record was acknowledged since the log was loaded. */
-  get position(): Position | undefined {
-    return this.#position
+  /** The journal of the last acknowledged record. Undefined until a record was acknowledged since the log was loaded. */
+  get acknowledgedIn(): LogKey | undefined {
+    return this.#acknowledgedIn
   }
 
-  /** The acknowledged records on which this log builds. Once all are acknowledged, they rebuild it. */
+  /** Where the acknowledged records of the chain are. Once all records are acknowledged, a replay of these rebuilds the log. */
   get written(): Link | undefined {
     return this.#end.last
   }
@@ -349,50 +316,42 @@ export class ActorLog implements RecordSource {
   get isSettled(): boolean {
     return this.#end.isSettled
   }
-  /** [snapshot-or-base-first] */
+  /** A small state gets a snapshot in each new journal, instead of a delta with a base [snapshot-or-base-first]. */
   get #isSmall(): boolean {
     return this.#chain.snapshotBytes <= (this.#options.smallBytes ?? Number.POSITIVE_INFINITY)
   }
-  /** If it goes on like this, the next journal gets a snapshot anyway. */
+  /** If the actor goes on changing as it did, its first record in the next journal is a snapshot, even without compaction. */
   get rewritesSoon(): boolean {
     return this.#isSmall || (this.#isRecent && (this.#wasShortLived || this.#chain.isHalfSpent))
   }
+  /** The chain has at most two links. */
   get #isRecent(): boolean {
     return this.written?.before?.before === undefined
   }
-  /** A snapshot would cost less than it saves the next load. */
+  /** The chain has so many blocks that a snapshot would cost less than it saves the next load. */
   get isScattered(): boolean {
     return this.#isSmall && (this.written?.blocks.length ?? 0) > MOST_BLOCKS
   }
 
   /** Whether the newest record is acknowledged, and says when the actor has to wake [record-says-when-due]. */
   get saysWhenDue(): boolean {
-    return (
-      this.#durable === this.#sequence && this.#wakeAtWritten !== undefined && this.#failure === undefined
-    )
+    return this.#durable === this.#sequence && this.#wakeAtWritten !== undefined && !this.#failure
   }
 
   /**
-   * The same, and the records have all answers. They may lack low-water marks that only reads have raised: then they still
-   * have the answers below them.
+   * {@link saysWhenDue}, and the records have the current `wakeAt` and all answers. They may lack low-water marks that only reads
+   * have raised. That is safe, because the records then still have the answers below those marks.
    */
   get isSaved(): boolean {
     const hasAnswers = (this.unrecorded?.changes ?? 0) === this.#unrecordedWritten
     return this.saysWhenDue && this.wakeAt === this.#wakeAtWritten && hasAnswers
   }
 
-  /** A provisional actor exists from its next record on, which has to follow at once. */
+  /** Makes a provisional actor exist from its next record on. The caller has to {@link commit} that record at once. */
   create(): void {
     invariant(this.#absence === 'provisional', 'an incarnation is created once', this.#options.owner)
     this.#endedAt = undefined
     this.#setAbsence(undefined)
-  }
-
-  /** To discard a provisional actor leaves its name as it was, kept or free. Only `deleteActor` can ask for the other. */
-  #ending(absence: Absence | undefined, keepsName: boolean | undefined): Absence {
-    const changesName = keepsName !== undefined && keepsName !== (this.#endedAt !== undefined)
-    if (absence === 'provisional' && !changesName) return 'discarding'
-    return keepsName ? 'stopping' : 'deleting'
   }
 
   #setAbsence(absence: Absence | undefined): void {
@@ -405,28 +364,25 @@ export class ActorLog implements RecordSource {
     this.#tally = { tally, sequence: this.#sequence + 1 }
   }
 
-  /** Applies a call's change [atomic-log-step], [memory-equals-replay]. `deferred`: see [deferred-gets-written]. */
+  /** Applies a change in memory, and queues its record [atomic-log-step]. A `deferred` record waits [deferred-gets-written]. */
   commit(
     patches: Uint8Array | undefined,
     call: SettledCall | undefined,
     taskQueue: readonly TaskQueueChange[] = [],
     deferred = false,
-    method = '',
+    label = '',
     key?: SettledKey,
   ): void {
-    const change = { patches: patches ?? NO_PATCH, call, taskQueue, method, key }
+    const change = { patches: patches ?? NO_PATCH, call, taskQueue, method: label, key }
+    const { owner, makeRef } = this.#options
     const { prepared } = this.taskQueue
     const isChange = patches !== undefined || this.isBeingCreated || taskQueue.some(isDeletion)
     if (prepared !== undefined && taskQueue.every(([kind]) => kind !== 'resolved'))
-      invariant(!isChange, '[prepared-state-stays]', this.#options.owner)
+      invariant(!isChange, '[prepared-state-stays]', owner)
     const observed = isChange ? this.#options.observe?.(this) : undefined
-    this.wakeAt = undefined // [record-says-when-due]
-    this.#copies.apply(
-      change.patches,
-      this.#options.makeRef,
-      this.#stateBytes,
-      this.#isSmall ? undefined : this.#chain,
-    )
+    this.wakeAt = undefined // The change may have added work, so the old time is void [record-says-when-due].
+    const chain = this.#isSmall ? undefined : this.#chain
+    this.#copies.apply(change.patches, makeRef, this.#stateBytes, chain)
     this.#stateBytes += change.patches.length
     if (patches !== undefined) this.#revision++
     if (patches !== undefined && this.#absence === undefined) this.#changedAt = this.#sequence + 1
@@ -436,16 +392,13 @@ export class ActorLog implements RecordSource {
     const before = this.#absence
     for (const each of taskQueue) this.taskQueue.apply(each)
     for (const [kind, detail] of taskQueue)
-      if (kind === 'deleted') this.#setAbsence(this.#ending(before, detail))
-      // Indexes learn from the feed which rows are held, and when they are free again [prepared-keys-hold-index].
+      if (kind === 'deleted') this.#setAbsence(absenceAtEnd(before, this.#endedAt !== undefined, detail))
+      // A vote that moves rows, and its outcome, count as changes. Otherwise indexes would not learn which rows are held
+      // [prepared-keys-hold-index].
       else if (kind === 'prepared' ? detail.moves : kind === 'resolved' && prepared?.moves)
         this.#changedAt = this.#sequence + 1
       else if (kind === 'decided')
-        invariant(
-          detail === this.#sequence + 1,
-          'a decision has the number of its record',
-          this.#options.owner,
-        )
+        invariant(detail === this.#sequence + 1, 'a decision has the number of its record', owner)
     this.#push({ sequence: this.#sequence + 1, change, kind: 'delta', tags: this.#tags() }, deferred)
     if (taskQueue[0]?.[0] !== 'delivered') this.#changed = this.#sequence
     if (call !== undefined) this.calls.settle(call, this.#sequence)
@@ -457,8 +410,8 @@ export class ActorLog implements RecordSource {
   }
 
   /**
-   * Replaces the state by its migrated form, in a record of its own. That contains everything, unless `patches` lead to the
-   * new state within its version, and with the same arguments.
+   * Replaces the state by its migrated form, in a snapshot of its own. A large state gets a delta instead if there are `patches`,
+   * which must lead to the new state, and may be given only if `version` and `init` stay the same.
    */
   migrate({ state, version, fields, init }: Stored, patches?: Uint8Array): void {
     invariant(this.taskQueue.prepared === undefined, '[prepared-state-stays]', this.#options.owner)
@@ -481,13 +434,15 @@ export class ActorLog implements RecordSource {
     this.#changed = this.#sequence
   }
 
-  /** Changes the task queue without a call. Resolves when that is durable, like {@link whenDurable}. */
+  /** Changes the task queue without a call. Resolves when the record is durable, like {@link whenDurable}. */
   commitTaskQueue(changes: readonly TaskQueueChange[]): Promise<void> {
     this.commit(undefined, undefined, changes)
     return this.whenDurable(this.#sequence)
   }
 
-  /** Writes everything into the current journal. Resolves when that is durable, like {@link whenDurable}. */
+  /**
+   * Writes the state and all tables into the current journal. Resolves when the snapshot is durable, like {@link whenDurable}.
+   */
   writeSnapshot(): Promise<void> {
     if (!this.#isHandedOver) this.#push({ sequence: this.#sequence + 1, kind: 'snapshot' }) // [hand-over-is-last]
     return this.whenDurable(this.#sequence)
@@ -500,25 +455,26 @@ export class ActorLog implements RecordSource {
   }
 
   /**
-   * Resolves when no recovery needs the links that have to go [copy-before-drop]. One at a time. `read` gets the deltas
-   * between two links; if it fails, the state is written instead. `check` throws if nothing may be written any more.
+   * For compaction: resolves when no recovery needs a link for which `mustGo` is true [copy-before-drop]. Calls must not overlap.
+   * `read` fetches the deltas after `kept` up to `last`, to restate them; if it rejects, a snapshot is written instead. `check`
+   * throws if nothing may be written any more.
    */
   async vacate(
-    goes: (link: Link) => boolean,
+    mustGo: (link: Link) => boolean,
     read: (last: Link, kept: Link) => Promise<readonly Restated[]>,
     check: () => void,
   ): Promise<void> {
     await this.whenDurable(this.#sequence) // Later records begin links only in the current journal.
     check()
     const end = this.#end
-    const oldest = linksOf(end.last).find(goes)
+    const oldest = linksOf(end.last).find(mustGo)
     if (oldest === undefined && this.#sequence > 0) return this.whenDurable(this.#sequence)
     const kept = oldest?.before
     if (kept === undefined || this.#isSmall || this.#options.baseOf?.(kept) === undefined)
       return this.writeSnapshot()
     const restate = (): void => {
       check()
-      if (end !== this.#end) return // A snapshot has come first.
+      if (end !== this.#end) return // A snapshot has begun a new chain during the read, so nothing needs restating.
       this.#pushUpkeep('snapshot')
       this.#journal = undefined
     }
@@ -531,39 +487,41 @@ export class ActorLog implements RecordSource {
     await this.whenDurable(this.#sequence)
   }
 
-  /** Adds a record without a change. */
+  /** Adds a record without a change: the whole state if that is small, and otherwise an empty delta. */
   #pushUpkeep(kind: 'snapshot' | 'handOver'): void {
     const sequence = this.#sequence + 1
     if (this.#isSmall) return this.#push({ sequence, kind })
-    const answers = this.wakeAt === undefined ? undefined : this.unrecorded
-    answers?.forget(this.#options.isGone)
+    const answers = this.#answersToWrite()
     const unrecorded = answers?.changes === this.#unrecordedWritten ? undefined : answers?.toData()
     this.#push({ sequence, kind, tags: this.#tags(), asDelta: { unrecorded } })
     this.#unrecordedWritten = answers?.changes ?? this.#unrecordedWritten
   }
 
-  /** Writes the last record of this epoch. Resolves with its position once no rewrite is in flight [hand-over-is-last]. */
-  async handOver(): Promise<Position> {
+  /** {@link unrecorded} without the callers that are gone. Undefined while the actor is awake: it is not written then. */
+  #answersToWrite(): CallTable | undefined {
+    const answers = this.wakeAt === undefined ? undefined : this.unrecorded
+    answers?.forget(this.#options.isGone)
+    return answers
+  }
+
+  /** Writes the last record of this epoch. Resolves only when no rewrite of that record is in flight [hand-over-is-last]. */
+  async handOver(): Promise<void> {
     this.#pushUpkeep('handOver')
     while (this.#durable < this.#sequence) await this.whenDurable(this.#sequence)
-    return this.#position!
   }
 
   /**
-   * [rewrite-after-roll]. Pending changes and an unfinished snapshot do that anyway, because they go into the next
-   * journal [snapshot-or-base-first].
+   * Has the unacknowledged records of a rolled journal written again into the next journal [rewrite-after-roll]. A pending change
+   * or an unfinished snapshot needs no extra record: as the first in a journal, it makes up for them [snapshot-or-base-first].
    */
   rolled(journal: LogKey): void {
     if (this.#journal !== journal || this.#unacknowledged === undefined) return
-    if (this.#failure !== undefined || this.#making !== undefined) return
-    if (this.#pending.length > 0) this.#ask()
+    if (this.#failure !== undefined || this.#sliced !== undefined) return
+    if (this.#pending.length > 0) this.#requestWrite()
     else this.#pushUpkeep(this.#isHandedOver ? 'handOver' : 'snapshot')
   }
 
-  /**
-   * Resolves when all records up to `sequence` are acknowledged, or replaced by an acknowledged snapshot
-   * [deferred-gets-written].
-   */
+  /** Resolves when all records up to `sequence` are acknowledged, or replaced by an acknowledged snapshot. */
   whenDurable(sequence: number): Promise<void> {
     return new Promise((resolve, reject) => this.onceDurable(sequence, resolve, reject))
   }
@@ -572,7 +530,7 @@ export class ActorLog implements RecordSource {
   onceDurable(sequence: number, resolve: () => void, reject: (error: unknown) => void): void {
     if (this.#failure !== undefined) return reject(this.#failure.error)
     if (sequence <= this.#durable) return resolve()
-    if (sequence > this.#asked) this.#ask()
+    if (sequence > this.#requested) this.#requestWrite()
     this.#waiters.push({ sequence, resolve, reject })
   }
 
@@ -580,9 +538,8 @@ export class ActorLog implements RecordSource {
   fail(error: unknown): void {
     if (this.#failure !== undefined) return
     this.#failure = { error }
-    this.#pending = []
-    this.#pendingBytes = 0
-    this.#making = undefined
+    this.#setPending([])
+    this.#sliced = undefined
     const waiters = this.#waiters
     this.#waiters = []
     for (const waiter of waiters) waiter.reject(error)
@@ -597,7 +554,7 @@ export class ActorLog implements RecordSource {
     }
   }
 
-  /** Ends only this log. In the batcher, the error would end the journal, with all actors of the peer. */
+  /** Fails only this log. If `take` threw, the batcher would stop for all actors of the peer. */
   #cannotEncode(cause: unknown): void {
     const error = new Error(`a record of ${this.#options.life.actor} could not be made: ${cause}`, { cause })
     this.#options.owner?.fail(error)
@@ -606,17 +563,17 @@ export class ActorLog implements RecordSource {
 
   #take(journal: LogKey): readonly EncodedRecord[] {
     if (this.#failure !== undefined) return []
-    const making = this.#making
-    if (making !== undefined)
-      return making.parts === undefined ? [] : this.#takeMade(making.snapshot, making.parts, journal)
+    const sliced = this.#sliced
+    if (sliced !== undefined)
+      return sliced.parts === undefined ? [] : this.#takeSliced(sliced.snapshot, sliced.parts, journal)
     const pending = this.#pending
     const last = pending.at(-1)
     if (last === undefined) return []
-    this.#taken(last.sequence)
-    const first = this.#first
-    this.#first = undefined
+    this.#markTaken(last.sequence)
+    const first = this.#initial
+    this.#initial = undefined
     const deltas = this.#journal === journal ? this.#deltas(pending) : this.#newLink(pending, journal) // [snapshot-or-base-first]
-    const records = deltas ?? (first && this.#fromFirst(first, pending, journal))
+    const records = deltas ?? (first && this.#fromInitial(first, pending, journal))
     first?.copy.letGo()
     this.#copies.prune()
     if (records !== undefined) return records
@@ -624,7 +581,7 @@ export class ActorLog implements RecordSource {
     return this.#takeSnapshot({ ...this.#options.life, sequence: last.sequence, kind }, pending, journal)
   }
 
-  /** The changes as deltas that build on another journal or epoch. Undefined if it has to be a snapshot. */
+  /** The pending changes as deltas whose base is in another journal or epoch. Undefined if a snapshot is needed instead. */
   #newLink(pending: readonly Pending[], journal: LogKey): readonly EncodedRecord[] | undefined {
     const { last } = this.#end
     if (last === undefined || this.#isSmall || this.#chain.isTooScatteredWith(linksOf(last).length + 1))
@@ -636,97 +593,92 @@ export class ActorLog implements RecordSource {
     const records = this.#deltas(pending, base)
     if (records === undefined) return undefined
     this.#journal = journal
-    this.#end.begin(pending[0]!.sequence)
+    this.#end.begin(must(pending[0], 'a pending record').sequence)
     return records
   }
 
   /**
-   * The initial state as a snapshot, then the pending changes as deltas, so that the history is complete. Undefined if no
-   * change is pending, or a single snapshot is cheaper.
+   * A new actor's initial state as a snapshot, then the pending changes as deltas, so that the history is complete. Undefined if
+   * no change is pending, if deferred changes have replaced record 1 by a later snapshot, or if a single snapshot is cheaper.
    */
-  #fromFirst(
+  #fromInitial(
     { copy: { state }, tables, tags }: First,
     pending: readonly Pending[],
     journal: LogKey,
   ): readonly EncodedRecord[] | undefined {
     const { life, slicing } = this.#options
-    if (pending.length === 1 || this.#stateBytes >= (slicing?.largeBytes ?? Number.POSITIVE_INFINITY))
-      return undefined
+    if (pending.length === 1 || pending[0]?.sequence !== 1) return undefined
+    if (slicing !== undefined && this.#stateBytes >= slicing.largeBytes) return undefined
     const head: RecordHead = { ...life, sequence: 1, kind: 'snapshot' }
     const body = encodeSnapshot({ state: encode(state), ...tables })
     const snapshot: Snapshot = { head, unrecorded: this.unrecorded ? -1 : 0, folded: [], tags }
-    this.#wrote(snapshot, body.length, journal)
+    this.#beginChain(snapshot, body.length, journal)
     const deltas = this.#deltas(pending.slice(1))
     return deltas && [recordOf(snapshot, body), ...deltas]
   }
 
-  /** Marks all pending changes as in flight. */
-  #taken(sequence: number): void {
-    this.#pending = []
-    this.#pendingBytes = 0
-    this.#asked = sequence
-    this.#unacknowledged = sequence
+  /** Marks the pending records, which end with `sequence`, as in flight. */
+  #markTaken(sequence: number): void {
+    invariant(sequence === this.#sequence, 'the pending records end with the newest', this.#options.owner)
+    this.#setPending([])
+    this.#requested = this.#unacknowledged = sequence
   }
 
   /**
-   * Makes a snapshot of the current state [atomic-log-step]. If the state is large, it only begins, and the snapshot is
-   * taken when it is ready.
+   * Makes a snapshot of the current state [atomic-log-step]. For a large state, this returns no record and starts to encode in
+   * slices. A later `take` returns the finished snapshot.
    */
   #takeSnapshot(head: RecordHead, pending: readonly Pending[], journal: LogKey): readonly EncodedRecord[] {
     this.calls.forget(this.#options.isGone)
     const { slicing } = this.#options
     const isAsleep = this.wakeAt !== undefined
-    if (isAsleep) this.unrecorded?.forget(this.#options.isGone)
-    const unrecorded =
-      isAsleep && this.unrecorded !== undefined && this.unrecorded.size > 0
-        ? this.unrecorded.toData()
-        : undefined
+    const answers = this.#answersToWrite()
     const snapshot: Snapshot = {
       head,
       unrecorded: this.unrecorded && !isAsleep ? -1 : (this.unrecorded?.changes ?? 0),
       folded: foldedOf(pending),
       tags: this.#tags(),
     }
-    const tables = this.#tables(unrecorded)
+    const tables = this.#tables(answers !== undefined && answers.size > 0 ? answers.toData() : undefined)
     if (slicing !== undefined && Math.max(this.#stateBytes, this.keys?.bytes ?? 0) >= slicing.largeBytes) {
       const copy = this.copy.hold() // [consistent-sliced-snapshot]
-      void this.#make(snapshot, { state: copy.state, ...tables }, slicing)
+      void this.#encodeInSlices(snapshot, { state: copy.state, ...tables }, slicing)
         .catch((error: unknown) => this.#cannotEncode(error))
         .finally(() => copy.letGo())
       return []
     }
     const body = encodeSnapshot({ state: encode(this.state), ...tables })
-    this.#wrote(snapshot, body.length, journal)
+    this.#beginChain(snapshot, body.length, journal)
     return [recordOf(snapshot, body)]
   }
 
-  async #make(snapshot: Snapshot, whole: LargeSnapshot, slicing: Slicing): Promise<void> {
-    const making: Making = { snapshot, parts: undefined }
-    this.#making = making
-    const isWanted = (): boolean => this.#making === making
+  async #encodeInSlices(snapshot: Snapshot, whole: LargeSnapshot, slicing: Slicing): Promise<void> {
+    const sliced: Making = { snapshot, parts: undefined }
+    this.#sliced = sliced
+    const isWanted = (): boolean => this.#sliced === sliced
     const parts = await inSlices(encodeLarge(whole, slicing.sliceBytes), slicing.pause, isWanted)
     if (parts === undefined || !isWanted()) return
-    making.parts = parts
+    sliced.parts = parts
     this.#options.mark(this)
   }
 
   /**
-   * The finished snapshot, and the changes that came while it was made [consistent-sliced-snapshot], unless they need
-   * another snapshot.
+   * The finished snapshot, and the changes that came meanwhile as deltas [consistent-sliced-snapshot]. If those changes need
+   * another snapshot, they stay pending.
    */
-  #takeMade(snapshot: Snapshot, parts: readonly Uint8Array[], journal: LogKey): readonly EncodedRecord[] {
-    this.#making = undefined
+  #takeSliced(snapshot: Snapshot, parts: readonly Uint8Array[], journal: LogKey): readonly EncodedRecord[] {
+    this.#sliced = undefined
     const bytes = parts.reduce((sum, { length }) => sum + length, 0)
-    this.#wrote(snapshot, bytes, journal)
+    this.#beginChain(snapshot, bytes, journal)
     const made = { ...recordOf(snapshot, NOTHING), parts }
     const last = this.#pending.at(-1)
     if (last === undefined) return [made]
     const deltas = this.#deltas(this.#pending)
     if (deltas === undefined) {
-      this.#ask()
+      this.#requestWrite()
       return [made]
     }
-    this.#taken(last.sequence)
+    this.#markTaken(last.sequence)
     return [made, ...deltas]
   }
 
@@ -761,7 +713,7 @@ export class ActorLog implements RecordSource {
     }
   }
 
-  #wrote({ head, unrecorded, tags }: Snapshot, bytes: number, journal: LogKey): void {
+  #beginChain({ head, unrecorded, tags }: Snapshot, bytes: number, journal: LogKey): void {
     this.#wakeAtWritten = tags?.wakeAt
     this.#journal = journal
     this.#wasShortLived =
@@ -779,7 +731,7 @@ export class ActorLog implements RecordSource {
     this.#chain.addBlock(blockBytes)
     this.#end.acknowledged(journal, this.#options.life.epoch, sequence, blockNumber + 1 - blocks, blockNumber)
     this.#durable = sequence
-    this.#position = { journal, blockNumber }
+    this.#acknowledgedIn = journal
     if (typeof this.#changedAt === 'number' && this.#changedAt <= sequence) {
       const ordinal = this.#options.ordinalOf?.(journal)
       if (ordinal !== undefined) this.#changedAt = [ordinal, blockNumber]
@@ -797,48 +749,48 @@ export class ActorLog implements RecordSource {
     // If a hand-over record was cut off, its replacement is a hand-over record, too.
     const kind = this.#isHandedOver ? 'handOver' : 'snapshot'
     this.#journal = undefined
-    if (!this.#isSmall && this.#making === undefined && this.written !== undefined) {
+    if (!this.#isSmall && this.#sliced === undefined && this.written !== undefined) {
       if (this.#pending.length === 0) this.#pushUpkeep(kind)
       return
     }
-    this.#making = undefined
-    this.#pending = [{ sequence: this.#sequence, kind }]
-    this.#pendingBytes = 0
+    this.#sliced = undefined
+    this.#setPending([{ sequence: this.#sequence, kind }])
   }
 
   #push(item: Pending, deferred = false): void {
     if (this.#failure !== undefined) throw this.#failure.error
-    invariant(
-      !this.#isHandedOver || item.kind === 'handOver',
-      'no commit after a hand-over',
-      this.#options.owner,
-    )
+    const { owner } = this.#options
+    invariant(!this.#isHandedOver || item.kind === 'handOver', 'no commit after a hand-over', owner)
     if (item.kind === 'handOver') this.#isHandedOver = true
     this.#sequence = item.sequence
     if (item.sequence === 1 && item.change === undefined)
-      this.#first = { copy: this.copy.hold(), tables: this.#tables(undefined), tags: this.#tags() }
+      this.#initial = { copy: this.copy.hold(), tables: this.#tables(undefined), tags: this.#tags() }
     this.#pending.push(item)
-    if (!deferred) return this.#ask()
+    if (!deferred) return this.#requestWrite()
     this.#pendingBytes += sizeOf(item)
-    // Too many deferred changes collapse into one pending snapshot.
-    if (!this.#chain.isTooLongWith(this.#pending.length, this.#pendingBytes)) return
-    const isHandOver = this.#pending.some(({ kind }) => kind === 'handOver')
-    this.#pending = [{ sequence: item.sequence, kind: isHandOver ? 'handOver' : 'snapshot' }]
+    // Too many deferred changes collapse into one pending snapshot, which limits their memory.
+    if (this.#chain.isTooLongWith(this.#pending.length, this.#pendingBytes))
+      this.#setPending([{ sequence: item.sequence, kind: 'snapshot' }])
+  }
+
+  /** Only deferred changes count in `#pendingBytes`, and `pending` has none. */
+  #setPending(pending: Pending[]): void {
+    this.#pending = pending
     this.#pendingBytes = 0
   }
 
-  #ask(): void {
-    this.#asked = this.#sequence
+  #requestWrite(): void {
+    this.#requested = this.#sequence
     this.#options.mark(this)
   }
 
-  /** The changes as deltas; undefined if a snapshot was requested, or is cheaper by now. */
+  /** Encodes `pending` as deltas. Undefined if a snapshot was requested, or is cheaper by now. */
   #deltas(pending: readonly Pending[], base?: Base): readonly EncodedRecord[] | undefined {
-    // Before the deltas are encoded: one with a large array would be copied only to be dropped.
+    // Check a lower bound first. Otherwise a delta with a large array would be encoded only to be dropped.
     const leastBytes = pending.reduce((sum, item) => sum + sizeOf(item), 0)
     if (this.#chain.isTooLongWith(pending.length, leastBytes)) return undefined
     const records: EncodedRecord[] = []
-    const texts: Restated[] = []
+    const bodies: Restated[] = []
     const { actor, incarnation, epoch } = this.#options.life
     let bytes = 0
     for (const { change, sequence, kind, tags, asDelta } of pending) {
@@ -846,32 +798,34 @@ export class ActorLog implements RecordSource {
       const { patches, call, taskQueue, method, key, fields } = change ?? NO_CHANGE
       const head: RecordHead = { actor, incarnation, epoch, sequence, kind: 'delta' }
       const calls = call === undefined ? [] : [call]
-      const delta = {
-        patches,
-        calls,
-        taskQueue,
-        key,
-        fields,
-        unrecorded: asDelta?.unrecorded,
-        isHandOver: kind === 'handOver',
-      }
-      const text = encodeDelta(delta)
+      const isHandOver = kind === 'handOver'
+      const delta = { patches, calls, taskQueue, key, fields, unrecorded: asDelta?.unrecorded, isHandOver }
+      const own = encodeDelta(delta)
       const isFirst = base !== undefined && records.length === 0
-      const body = isFirst ? encodeDelta({ ...delta, restated: this.#end.tail }) : text
+      const body = isFirst ? encodeDelta({ ...delta, restated: this.#end.tail }) : own
       const note = asDelta ? upkeepNote(kind) : method || undefined
       records.push({ head, body, note, tags: isFirst ? { ...tags, base } : tags })
-      if (!this.#isSmall) texts.push([sequence, text])
-      bytes += text.length
+      if (!this.#isSmall) bodies.push([sequence, own])
+      bytes += own.length
     }
     if (this.#chain.isTooLongWith(records.length, bytes)) return undefined
     this.#chain.add(records.length, bytes)
-    for (const each of texts) this.#end.add(each)
-    this.#wakeAtWritten = pending.at(-1)!.tags?.wakeAt
+    for (const each of bodies) this.#end.add(each)
+    this.#wakeAtWritten = must(pending.at(-1), 'a pending record').tags?.wakeAt
     return records
   }
 }
 
-/** The other changes that a snapshot contains, including snapshots that became unnecessary. */
+/**
+ * The absence of an actor that begins to end. Discarding a provisional actor leaves its name as it was, kept or free, unless
+ * `deleteActor` asks for the opposite with `keepsName`.
+ */
+function absenceAtEnd(before: Absence | undefined, wasKept: boolean, keepsName?: boolean): Absence {
+  if (before === 'provisional' && (keepsName ?? wasKept) === wasKept) return 'discarding'
+  return keepsName ? 'stopping' : 'deleting'
+}
+
+/** For the history: the pending records that a snapshot replaces, including earlier snapshots that were never written. */
 function foldedOf(pending: readonly Pending[]): readonly FoldedChange[] {
   const folded: FoldedChange[] = []
   for (const item of pending.slice(-MAX_FOLDED)) {

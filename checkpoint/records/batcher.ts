@@ -22,6 +22,7 @@
 // - [large-copies-yield] Snapshots of large unchanged states alternate with all other records. After a loss there can be
 //   hundreds of megabytes of them, and a call would time out behind those.
 
+import { invariant, must } from '../../mesh/invariant.ts'
 import type { LogKey } from '../mesh-types.ts'
 import { cut, type EncodedRecord, encodeBlock, PART_BYTES, type RecordPart } from './records.ts'
 
@@ -34,7 +35,7 @@ export interface BlockLog {
 
 /** One actor's queue of changes. */
 export interface RecordSource {
-  /** The source has a large state to write, and no change [large-copies-yield]. */
+  /** The source has a large state to write, but no change for which a caller would wait [large-copies-yield]. */
   readonly isLargeCopy?: boolean
   /**
    * Returns all pending changes as records for this journal [take-records-late]. They go into the block that is being
@@ -42,8 +43,8 @@ export interface RecordSource {
    */
   take(journal: LogKey): readonly EncodedRecord[]
   /**
-   * The records of one `take`, up to this sequence, are acknowledged. They span `blocks` up to `blockNumber`, which has
-   * that size.
+   * The records of one `take`, up to `sequence`, are acknowledged. They are in `blocks` consecutive blocks, of which the last is
+   * `blockNumber` and has the size `blockBytes`.
    */
   acknowledged(
     sequence: number,
@@ -52,7 +53,7 @@ export interface RecordSource {
     blockBytes: number,
     blocks: number,
   ): void
-  /** The journal has rolled before all taken records were in it, so `take` must make up for them. */
+  /** `journal` has rolled before all taken records were appended, so the next `take` must make up for the missing records. */
   cutOff(journal: LogKey): void
 }
 
@@ -71,27 +72,27 @@ export interface BatcherOptions {
   }
 }
 
-/** The gap between two blocks, and what each block and change in flight adds: about their processor time at three peers. */
+/** The least gap between two blocks, and what each block and change in flight adds: about their processor time at three peers. */
 const GAP_MS = { least: 3, perBlock: 0.5, perChange: 0.3 }
-/** A gap is at least so many times the jitter, so that a block which waits in a queue usually ends it by its answer. */
+/** A gap lasts at least this many times the jitter, so that the answer to a block that waits in a queue usually comes first. */
 const GAP_PER_JITTER = 4
-/** Their median ignores one slow sync, and a link that has become slow. */
+/** The jitter is a median over this many round trips, so one slow sync, or a link that has become slow, does not raise it. */
 const TIMED_TRIPS = 16
-/** With those gaps, this many blocks span 350 ms. If no answer has come by then, more would only queue. */
+/** The limit on blocks in flight. With their gaps they span 350 ms: if no answer has come by then, more would only queue. */
 const MOST_BLOCKS = 32
-/** Limit on bytes in flight, in full blocks. A call waits behind them on the link and on the disk. */
+/** The limit on bytes in flight, in full blocks. A new call has to wait behind these bytes, on the link and on the disk. */
 const MOST_FULL_BLOCKS = 2
-/** After a block with this many changes, the next one lingers [linger-after-full-batch]. */
-const CROWD = 8
-/** It lingers until this share of as many changes has arrived… */
+/** After a block with this many changes, the next block lingers [linger-after-full-batch]. */
+const FULL_BATCH = 8
+/** A block lingers until this share of the answered callers may have returned with new changes… */
 const AWAITED_SHARE = 0.75
 /** …or for the last block's round trip, up to this time. */
-const MOST_DELAY_MS = 10
+const MOST_LINGER_MS = 10
 
 interface Flushed {
   readonly source: RecordSource
   readonly sequence: number
-  /** The number of consecutive blocks with its records. */
+  /** The number of consecutive blocks that have the records of this `take`. */
   blocks: number
 }
 
@@ -106,7 +107,7 @@ interface Sent {
   readonly bytes: number
   readonly changes: number
   readonly at: number
-  /** Defined once it is acknowledged. */
+  /** Undefined until the block is acknowledged. */
   blockNumber: number | undefined
 }
 
@@ -122,24 +123,24 @@ interface Flight {
 export class Batcher {
   readonly #options: Required<BatcherOptions>
   readonly #dirty = new Set<RecordSource>()
-  /** Parts of a record that did not fit into the last block. They go first, and into the same journal. */
+  /** The pieces that did not fit into the last block. They go first into the next block, which must be in `#restJournal`. */
   #rest: Piece[] = []
   #restJournal: BlockLog | undefined
-  /** That of the newest journal. Once that has rolled, nothing waits for it. */
+  /** The blocks in flight in the newest journal. Once that journal has rolled, no block waits for them. */
   #flight: Flight | undefined
-  /** Runs while the next block keeps its gap [paced-pipeline]. */
+  /** The timer that delays the next block until its gap is over [paced-pipeline]. */
   #gap: { cancel(): void } | undefined
-  /** The round trips of the last blocks, and the median of their differences from one to the next. */
+  /** The round trips of the last blocks. `#jitterMs` is the median of the differences from one trip to the next. */
   readonly #trips: number[] = []
   #jitterMs = 0
   #forming = false
-  #dead = false
+  #isStopped = false
   /** Changes since the last block was formed. */
   #changes = 0
-  /** The last source was no large copy [large-copies-yield]. */
+  /** The last source that was taken was no large copy, so a large copy may go next [large-copies-yield]. */
   #isCopyDue = false
-  /** The next block waits until there are that many changes [linger-after-full-batch]. */
-  #delay: { readonly changes: number; readonly timer: { cancel(): void } } | undefined
+  /** The next block waits until `#changes` reaches `changes`, or `timer` fires [linger-after-full-batch]. */
+  #linger: { readonly changes: number; readonly timer: { cancel(): void } } | undefined
 
   constructor(options: BatcherOptions) {
     this.#options = { blockBytes: 256 * 1024, ...options }
@@ -150,30 +151,30 @@ export class Batcher {
     return this.#flight?.bytes ?? 0
   }
 
-  /** The source has another change to write. */
+  /** Notes that `source` has another change to write, and schedules a block. */
   mark(source: RecordSource): void {
-    if (this.#dead) return
+    if (this.#isStopped) return
     this.#dirty.add(source)
-    if (++this.#changes === this.#delay?.changes) this.#endDelay()
+    if (++this.#changes === this.#linger?.changes) this.#endLinger()
     this.#schedule()
   }
 
-  /** The journal has rolled. Waiting records go into the next one, whatever becomes of the blocks in flight in the old one. */
+  /** Call this when the journal has rolled. Waiting records then go into the next journal, without waiting for the old blocks. */
   rolled(): void {
     this.#endGap()
     this.#schedule()
   }
 
   stop(): void {
-    this.#dead = true
+    this.#isStopped = true
     this.#dirty.clear()
     this.#rest = []
-    this.#endDelay()
+    this.#endLinger()
     this.#endGap()
   }
 
   #schedule(): void {
-    if (this.#forming || this.#dead || this.#delay !== undefined || this.#gap !== undefined) return
+    if (this.#forming || this.#isStopped || this.#linger !== undefined || this.#gap !== undefined) return
     if (this.#dirty.size === 0 && this.#rest.length === 0) return
     const waitMs = this.#waitMs()
     // A timer cannot wait for less than a millisecond.
@@ -190,15 +191,16 @@ export class Batcher {
   /** How long the next block has to wait, unless an acknowledgement comes first [paced-pipeline]. */
   #waitMs(): number {
     const flight = this.#flight
-    if (flight === undefined || flight.sent.length === 0 || flight.journal.rolled) return 0
+    const newest = flight?.sent.at(-1)
+    if (flight === undefined || newest === undefined || flight.journal.rolled) return 0
     const { clock, blockBytes } = this.#options
     const { sent, bytes, changes } = flight
-    const [blocks, lastSentAt] = [sent.length, sent.at(-1)!.at]
+    const blocks = sent.length
     const fullBlocks = Math.min(blocks, Math.round(bytes / blockBytes)) // A large record makes a larger block.
     if (blocks >= MOST_BLOCKS || fullBlocks >= MOST_FULL_BLOCKS) return Number.POSITIVE_INFINITY
     if (this.#rest.length > 0) return 0
     const expectedMs = GAP_MS.least + blocks * GAP_MS.perBlock + changes * GAP_MS.perChange
-    return lastSentAt + Math.max(expectedMs, GAP_PER_JITTER * this.#jitterMs) - clock.now()
+    return newest.at + Math.max(expectedMs, GAP_PER_JITTER * this.#jitterMs) - clock.now()
   }
 
   #endGap(): void {
@@ -206,27 +208,29 @@ export class Batcher {
     this.#gap = undefined
   }
 
-  /** [linger-after-full-batch]. A timer cannot wait for less than a millisecond. */
-  #awaitCallers(answered: number, tripMs: number): void {
-    if (answered < CROWD || tripMs < 1 || this.#delay !== undefined) return
-    const timer = this.#options.clock.setTimer(Math.min(tripMs, MOST_DELAY_MS), () => {
-      this.#endDelay()
+  /**
+   * Holds the next block back for the callers just answered [linger-after-full-batch]. No timer is shorter than a millisecond.
+   */
+  #startLinger(answered: number, tripMs: number): void {
+    if (answered < FULL_BATCH || tripMs < 1 || this.#linger !== undefined) return
+    const timer = this.#options.clock.setTimer(Math.min(tripMs, MOST_LINGER_MS), () => {
+      this.#endLinger()
       this.#schedule()
     })
-    this.#delay = { changes: this.#changes + Math.ceil(answered * AWAITED_SHARE), timer }
+    this.#linger = { changes: this.#changes + Math.ceil(answered * AWAITED_SHARE), timer }
   }
 
-  #endDelay(): void {
-    this.#delay?.timer.cancel()
-    this.#delay = undefined
+  #endLinger(): void {
+    this.#linger?.timer.cancel()
+    this.#linger = undefined
   }
 
   async #form(): Promise<void> {
     try {
       const journal = await this.#options.journal()
-      if (this.#dead) return
+      if (this.#isStopped) return
       if (this.#restJournal !== undefined && (this.#restJournal.rolled || this.#restJournal !== journal))
-        this.#cutOff()
+        this.#cutOff(this.#restJournal.key)
       if (!journal.rolled) this.#send(journal)
     } catch (error) {
       this.#fail(error)
@@ -237,11 +241,10 @@ export class Batcher {
   }
 
   /**
-   * The journal rolled in the middle of a record, which therefore does not count. Its actor writes it again into the
-   * next journal [records-in-sequence].
+   * `journal` rolled in the middle of a record, which therefore does not count. The record's source writes it again into the next
+   * journal [records-in-sequence].
    */
-  #cutOff(): void {
-    const journal = this.#restJournal!.key
+  #cutOff(journal: LogKey): void {
     const sources = this.#rest.flatMap((piece) => (piece.done === undefined ? [] : [piece.done.source]))
     this.#rest = []
     this.#restJournal = undefined
@@ -256,7 +259,8 @@ export class Batcher {
     const changes = this.#changes
     this.#changes = 0
     const pieces = this.#gather(journal)
-    if (pieces.length === 0) return
+    const first = pieces[0]?.part
+    if (first === undefined) return
     const bytes = pieces.reduce((sum, piece) => sum + piece.part.bytes.length, 0)
     const parts = pieces.map((piece) => piece.part)
     const stamp = this.#options.stamp()
@@ -264,37 +268,42 @@ export class Batcher {
     const sent: Sent = { pieces, bytes, changes, at: clock.now(), blockNumber: undefined }
     if (this.#flight?.journal !== journal) this.#flight = { journal, sent: [], bytes: 0, changes: 0 }
     const flight = this.#flight
+    invariant(flight.sent.length < MOST_BLOCKS, '[paced-pipeline]: the blocks in flight are limited')
     flight.sent.push(sent)
     flight.bytes += bytes
     flight.changes += changes
-    const { part } = pieces[0]! // a part of a large record fills its block
-    journal.append(block, part.parts * part.bytes.length, parts, stamp).then(
+    // A part of a large record fills its block, so the first part tells the size of the record.
+    journal.append(block, first.parts * first.bytes.length, parts, stamp).then(
       (blockNumber) => {
         sent.blockNumber = blockNumber
-        while (flight.sent[0]?.blockNumber !== undefined) this.#acknowledged(flight, flight.sent.shift()!) // [acks-in-order]
+        // A block is reported only after all older blocks [acks-in-order].
+        for (let oldest = flight.sent[0]; oldest?.blockNumber !== undefined; oldest = flight.sent[0]) {
+          flight.sent.shift()
+          this.#acknowledged(flight, oldest, oldest.blockNumber)
+        }
       },
       (error: unknown) => this.#fail(error),
     )
   }
 
-  #acknowledged(flight: Flight, { pieces, bytes, changes, at, blockNumber }: Sent): void {
+  #acknowledged(flight: Flight, { pieces, bytes, changes, at }: Sent, blockNumber: number): void {
     const { clock, blockBytes } = this.#options
     flight.bytes -= bytes
     flight.changes -= changes
     this.#endGap()
-    if (this.#dead) return
-    this.#timed(clock.now() - at)
+    if (this.#isStopped) return
+    this.#measureJitter(clock.now() - at)
     // Lingering gains little for a large block, whose cost is mostly its bytes.
-    if (bytes < blockBytes / 2) this.#awaitCallers(changes, clock.now() - at)
+    if (bytes < blockBytes / 2) this.#startLinger(changes, clock.now() - at)
     for (const { done } of pieces)
-      done?.source.acknowledged(done.sequence, flight.journal.key, blockNumber!, bytes, done.blocks)
+      done?.source.acknowledged(done.sequence, flight.journal.key, blockNumber, bytes, done.blocks)
     this.#schedule()
   }
 
-  #timed(tripMs: number): void {
+  #measureJitter(tripMs: number): void {
     const trips = this.#trips
     if (trips.push(tripMs) > TIMED_TRIPS) trips.shift()
-    const steps = trips.slice(1).map((each, n) => Math.abs(each - trips[n]!))
+    const steps = trips.slice(1).map((each, n) => Math.abs(each - must(trips[n], 'the trip before')))
     this.#jitterMs = steps.sort((a, b) => a - b)[(steps.length - 1) >> 1] ?? 0
   }
 
@@ -308,7 +317,11 @@ export class Batcher {
       pieces.push(piece)
       bytes += piece.part.bytes.length
     }
-    while (this.#rest.length > 0 && room(this.#rest[0]!)) add(this.#rest.shift()!)
+    invariant(this.#rest.length === 0 || this.#restJournal === journal, '[records-in-sequence]')
+    for (let next = this.#rest[0]; next !== undefined && room(next); next = this.#rest[0]) {
+      this.#rest.shift()
+      add(next)
+    }
     for (const source of this.#inTurn()) {
       if (this.#rest.length > 0 || bytes >= blockBytes || journal.rolled) break
       this.#isCopyDue = source.isLargeCopy !== true
@@ -318,14 +331,16 @@ export class Batcher {
         else this.#rest.push(piece)
       }
     }
-    if (this.#rest.length > 0 && pieces.at(-1)!.done === undefined) this.#rest.at(-1)!.done!.blocks++
+    // If this block ends within the records of a source, those records span one more block.
+    if (this.#rest.length > 0 && pieces.at(-1)?.done === undefined)
+      must(this.#rest.at(-1)?.done, 'the last piece of a source').blocks++
     this.#restJournal = this.#rest.length > 0 ? journal : undefined
     return pieces
   }
 
   /**
-   * [large-copies-yield]. Otherwise they come in the order of their requests. Each is removed before the next one is
-   * chosen.
+   * The sources in the order of their requests, except that large copies alternate with the other sources [large-copies-yield].
+   * The caller removes each source from `#dirty` before it asks for the next.
    */
   *#inTurn(): Iterable<RecordSource> {
     const [oldest] = this.#dirty
@@ -335,7 +350,7 @@ export class Batcher {
   }
 
   #fail(cause: unknown): void {
-    if (this.#dead) return
+    if (this.#isStopped) return
     this.stop() // [stop-after-failed-append]
     this.#options.failed(cause)
   }

@@ -1,8 +1,8 @@
 // The calls that an actor's state already contains, with their results. They make retries harmless [exactly-once-in-state].
 //
 // - [keep-result-until-confirmed] An entry is removed only if its caller has confirmed the result (its low-water mark
-//   is above it, or it is in a confirmed range), or if the committed registry says that the caller (a boot, or an actor's incarnation) is over, and so
-//   refused for ever. Time never removes an entry.
+//   is above the call's number, or a confirmed range has that number), or if the committed registry says that the caller (a boot,
+//   or an actor's incarnation) is over, and so refused for ever. Time never removes an entry.
 // - [expired-never-runs] A number below a stored low-water mark, or in a stored range, that is not in the table was answered
 //   and forgotten. It has expired, and is never executed again.
 // - [call-table-replays] The table is part of the state: a `replay` of the records rebuilds the table that the live
@@ -14,6 +14,7 @@
 // confirms a range of numbers above it, like the selective acknowledgements of TCP.
 
 import { isBoot } from '../../mesh/ids.ts'
+import { invariant } from '../../mesh/invariant.ts'
 import type { CallerId } from '../mesh-types.ts'
 import { bytes, count, flag, list, number, object, optional, text, tuple } from '../shapes.ts'
 import { erased } from './erased.ts'
@@ -21,10 +22,12 @@ import { kept } from './kept.ts'
 import { identityOf, placesOf } from './nested-path.ts'
 
 export interface CallId {
-  /** The boot that made the root call, or the actor whose task queue contained it; and the number of the call there. */
+  /**
+   * The boot that made the root call, or the actor whose task queue contained the root call. `n` is that caller's number for it.
+   */
   readonly caller: CallerId
   readonly n: number
-  /** Empty for the root call itself; otherwise identifies the nested call within it. */
+  /** Empty for the root call itself. Otherwise, says which nested call of the root call this is (nested-path.ts). */
   readonly path: string
 }
 
@@ -32,23 +35,23 @@ export const callId = object<CallId>({ caller: text<CallerId>(), n: count, path:
 
 /** The send of an actor that has become a dead letter. */
 export interface FirstSend extends Omit<CallId, 'path'> {
-  /** Its retry may come after later sends. */
+  /** The retry of the dead letter runs even if the target has applied later sends of the same sender. */
   readonly force?: boolean | undefined
 }
 
 export const firstSend = object<FirstSend>({ caller: text<CallerId>(), n: count, force: optional(flag) })
 
-/** Call numbers, without `to`. */
+/** The call numbers from `from` up to, but not including, `to`. */
 export type NumberRange = readonly [from: number, to: number]
 
 export const numberRange = tuple<NumberRange>(count, count)
 
 export interface CallLowWaterMarks {
-  /** The caller's lowest unanswered number among direct calls to this actor; 0 in nested calls, which do not know it. */
+  /** The caller's lowest unanswered number among direct calls to this actor. 0 in a nested call, whose maker does not know it. */
   readonly own: number
   /** The caller's lowest unanswered number across all actors. */
   readonly all: number
-  /** Numbers above `all` that are answered too. Only while an old call is open. */
+  /** Numbers above `all` that are answered too. Set only while an old open call holds `all` down. */
   readonly confirmed?: NumberRange | undefined
 }
 
@@ -57,7 +60,7 @@ export interface SettledCall extends CallId {
   readonly lowWaterMarks: CallLowWaterMarks
   /** The encoded result. */
   readonly result: Uint8Array
-  /** If it is the retry of a dead letter. */
+  /** The original send, if this call is the retry of a dead letter. */
   readonly retryOf?: FirstSend | undefined
 }
 
@@ -67,11 +70,13 @@ export type Lookup =
   /** The record with this sequence number has the call's change. */
   | { readonly kind: 'settled'; readonly result: Uint8Array; readonly sequence: number }
 
-/** An encoded result, or a function that encodes it. Few results are ever needed again. */
+/** An encoded result, or a function that encodes it on demand, because few results are ever needed again. */
 type Result = Uint8Array | (() => Uint8Array)
 const bytesOf = (result: Result): Uint8Array => (typeof result === 'function' ? result() : result)
 
-/** A smaller payload weighs about as much as the call around it, so the limits on the number of calls cover it. */
+/**
+ * Payloads are counted in bytes from this size on. A smaller one weighs about as much as its call, and calls are limited anyway.
+ */
 export const LARGE_PAYLOAD_BYTES = 8 * 1024
 const largeBytesOf = (result: Result | undefined): number =>
   typeof result === 'object' && result.length >= LARGE_PAYLOAD_BYTES ? result.length : 0
@@ -88,12 +93,12 @@ interface Caller {
   all: number
   /** All confirmed ranges that end above `all`, merged. */
   ranges: readonly NumberRange[]
-  /** Only for an actor: the highest number among its sends that the state contains. */
+  /** If the caller is an actor: the highest number among its sends that this actor's state contains. */
   sent: number
-  /** Of its large results. */
+  /** The size of this caller's large results. */
   bytes: number
   readonly entries: Map<number | string, Entry>
-  /** The paths of the nested calls among the entries, by number and place. Made on demand. */
+  /** The paths of the nested calls among `entries`, by call number and place. Undefined until the first nested call. */
   places?: Map<number, Map<string, string>>
 }
 
@@ -142,7 +147,7 @@ function withRange(ranges: readonly NumberRange[], [from, to]: NumberRange): rea
   return [...ranges.filter((range) => !touches(range)), merged]
 }
 
-/** Whether the caller needs no result of that call any more. */
+/** Whether the caller has confirmed call `n`, and so will not ask for its result again. */
 const isConfirmed = ({ own, all, ranges }: Caller, n: number, isNested: boolean): boolean =>
   isNested ? n < all || covers(ranges, n, n + 1) : n < own
 
@@ -187,7 +192,7 @@ export class CallTable {
     })
   }
 
-  /** The number of changes. While it stays the same, the written table is up to date. */
+  /** Counts the changes of the table. While this stays the same, a written copy is up to date. */
   get changes(): number {
     return this.#changes
   }
@@ -217,7 +222,7 @@ export class CallTable {
     return { kind: isConfirmed(caller, id.n, id.path !== '') ? 'expired' : 'new' } // [expired-never-runs]
   }
 
-  /** The path of the nested call that has this place in the work with that ID (nested-path.ts). */
+  /** The path of the settled nested call that has `place` below the given root call (nested-path.ts). */
   pathAt({ caller, n }: CallId, place: string): string | undefined {
     return this.#callers.get(caller)?.places?.get(n)?.get(place)
   }
@@ -235,12 +240,12 @@ export class CallTable {
     sender.sent = Math.max(sender.sent, send.n)
   }
 
-  /** Whether the state contains a later send of that sender. That is forgotten when the sender is over. */
+  /** Whether the state contains a later send of the same sender. False once {@link forget} has removed that sender. */
   isOvertaken({ caller, n }: FirstSend): boolean {
     return (this.#callers.get(caller)?.sent ?? 0) > n
   }
 
-  /** Removes results that the caller has received [keep-result-until-confirmed]. */
+  /** Raises a caller's low-water marks, and removes the results that they confirm [keep-result-until-confirmed]. */
   raise(id: CallerId, { own, all, confirmed }: CallLowWaterMarks): void {
     const known = this.#callers.get(id)
     const isNewRange = confirmed !== undefined && !covers(known?.ranges ?? NO_RANGES, ...confirmed)
@@ -251,14 +256,13 @@ export class CallTable {
     caller.all = Math.max(caller.all, all)
     if (isNewRange) caller.ranges = withRange(caller.ranges, confirmed)
     if (caller.ranges.length > 0) caller.ranges = caller.ranges.filter(([, to]) => to > caller.all)
-    for (const [key, entry] of caller.entries) {
+    for (const [key, entry] of caller.entries)
       if (isConfirmed(caller, entry.n, entry.path !== '')) this.#remove(caller, key)
-    }
     if (caller.places)
       for (const n of caller.places.keys()) if (isConfirmed(caller, n, true)) caller.places.delete(n)
   }
 
-  /** The same for a table that is no part of a state, where low-water marks of unknown callers need not be kept. */
+  /** {@link raise} for a table that is no part of a state, and so need not keep the low-water marks of unknown callers. */
   raiseKnown(id: CallerId, lowWaterMarks: CallLowWaterMarks): void {
     if (this.#callers.has(id)) this.raise(id, lowWaterMarks)
   }
@@ -273,7 +277,7 @@ export class CallTable {
     }
   }
 
-  /** See erased.ts. */
+  /** Erases the results of the records up to the sequence `upTo` (erased.ts). Returns whether there was anything to erase. */
   erase(upTo: number): boolean {
     let hasErased = false
     for (const caller of this.#callers.values())
@@ -301,6 +305,7 @@ export class CallTable {
     const growth = largeBytesOf(next) - (caller.bytes && largeBytesOf(caller.entries.get(key)?.result))
     caller.bytes += growth
     this.#bytes += growth
+    invariant(caller.bytes >= 0, 'the bytes of a caller are never negative')
   }
 
   #caller(id: CallerId): Caller {

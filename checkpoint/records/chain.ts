@@ -8,25 +8,27 @@
 // What the deltas have added to the state counts as a part of the snapshot. So a state that only grows is written once,
 // and not again each time that it has doubled.
 
-import { leastGrowthOf } from './patch-growth.ts'
-import type { Patch } from './patches.ts'
+import { KEYS, type Patch, PIECES, VALUE } from './patches.ts'
 
-/** A record's entry in the header of its block. */
+/** About the size of a record's entry in the header of its block. */
 const LINE_BYTES = 64
 /** With fewer bytes of deltas, another snapshot saves nothing. */
 const FREE_BYTES = 1536
 /** Reading this many blocks takes some tens of milliseconds. */
 const FREE_BLOCKS = 1024
-/** Beyond them, a block pays for this much of the next snapshot. */
+/** Each block beyond `FREE_BLOCKS` pays for this many bytes of the next snapshot. */
 const BYTES_PER_BLOCK = 1024
-/** Reading blocks of this total size takes about as long. */
+/** Reading blocks of this total size takes about as long as reading `FREE_BLOCKS` small blocks. */
 const FREE_BLOCK_BYTES = 4 * 1024 * 1024
 /** Skipping this many bytes of other actors costs about as much as encoding one byte, and storing it at three replicas. */
 const SKIPPED_PER_BYTE = 32
-/** An inventory writes its list of an actor's links again with each one, so n of them cost about n² times this much. */
+/** An inventory rewrites its list of an actor's links with each new link, so n links cost about n² times this many bytes. */
 const LINK_BYTES = 16
 const FREE_LINKS = 16
-/** A smaller patch is not worth a block of its own to a restore. A larger one is not read in slices, as a snapshot is. */
+/**
+ * Only patches of these sizes count as growth. For a smaller patch, a restore should not have to read a block. A larger patch
+ * would stall a restore, because only a snapshot is decoded in slices.
+ */
 const GROWING_BYTES = { least: 512, most: 1024 * 1024 } as const
 
 export class Chain {
@@ -35,25 +37,25 @@ export class Chain {
   #bytes = 0
   #blocks = 0
   #blockBytes = 0
-  /** The state is at least so much larger than its snapshot. */
+  /** The state is at least this many bytes larger than its snapshot. */
   #grown = 0
 
   constructor(snapshotBytes: number) {
     this.snapshotBytes = snapshotBytes
   }
 
-  /** The garbage among its deltas has paid for half of the next snapshot. */
+  /** The bytes of the deltas that did not make the state larger amount to half of the next snapshot. */
   get isHalfSpent(): boolean {
     return 2 * (this.#bytes - this.#grown) >= this.snapshotBytes + this.#grown
   }
 
-  /** More deltas, whose bodies have that many bytes together. */
+  /** Counts further deltas, whose bodies have `bytes` together. */
   add(records: number, bytes: number): void {
     this.#records += records
     this.#bytes += bytes
   }
 
-  /** A patch of that size is about to be applied to the state. */
+  /** Counts the growth of `state`. Call this before `patch`, whose encoded size is `bytes`, is applied. */
   willPatch(state: object, patch: Patch, bytes: number): void {
     const counts = bytes >= GROWING_BYTES.least && bytes <= GROWING_BYTES.most
     if (!counts && this.#grown === 0) return
@@ -61,18 +63,18 @@ export class Chain {
     this.#grown = Math.max(0, this.#grown + (counts ? growth : Math.min(0, growth)))
   }
 
-  /** Some of its records went into a block of that size. */
+  /** Counts a block of the size `bytes` that has records of this chain. */
   addBlock(bytes: number): void {
     this.#blocks++
     this.#blockBytes += bytes
   }
 
-  /** A snapshot is better than so many links (links.ts). */
+  /** Whether a snapshot is cheaper than a chain of `links` links (links.ts). */
   isTooScatteredWith(links: number): boolean {
     return links > FREE_LINKS + Math.sqrt((this.snapshotBytes + this.#grown) / LINK_BYTES)
   }
 
-  /** A snapshot is better than these further deltas. */
+  /** Whether a snapshot is cheaper than `records` further deltas with `bytes` together. */
   isTooLongWith(records: number, bytes: number): boolean {
     const live = this.snapshotBytes + this.#grown
     return (
@@ -81,4 +83,46 @@ export class Chain {
       this.#blockBytes > FREE_BLOCK_BYTES + live * SKIPPED_PER_BYTE
     )
   }
+}
+
+/** An upper bound for the size of a number, a date, or the frame of one step in a patch. */
+const FIXED_BYTES = 16
+const UNKNOWN = Number.POSITIVE_INFINITY
+
+/**
+ * A lower bound on how much `patch`, of the size `bytes`, makes `state` larger; minus infinity if it removes something of unknown
+ * size. growth.ts is exact, but encodes all that a patch removes, which would stall a call that clears a large list.
+ */
+const leastGrowthOf = (state: unknown, patch: Patch, bytes: number): number => bytes - wasteOf(state, patch)
+
+/** The bytes of `patch` that add nothing to the state: the paths to its changes, and as many as the replaced values had. */
+function wasteOf(value: unknown, patch: Patch): number {
+  if (!Array.isArray(patch)) return UNKNOWN
+  if (patch[0] === VALUE) return sizeOf(value)
+  if (!Array.isArray(patch[1]) || value === undefined || value === null) return UNKNOWN
+  const keepsAll =
+    patch[0] === KEYS
+      ? patch[1].length === 0
+      : patch[0] === PIECES && keptBy(patch[1]) === (value as string).length
+  if (!keepsAll) return UNKNOWN
+  let waste = FIXED_BYTES * (1 + patch[1].length)
+  for (let at = 2; at < patch.length; at += 2) {
+    const key = patch[at] as string
+    const member = value instanceof Map ? value.get(key) : (value as Record<string, unknown>)[key]
+    waste += sizeOf(key) + wasteOf(member, patch[at + 1] as Patch)
+  }
+  return waste
+}
+
+function sizeOf(value: unknown): number {
+  if (typeof value === 'string') return FIXED_BYTES + Buffer.byteLength(value)
+  const isFixed =
+    value === null || value instanceof Date || (typeof value !== 'object' && typeof value !== 'bigint')
+  return isFixed ? FIXED_BYTES : UNKNOWN
+}
+
+/** How many items of the old value the ranges among `pieces` keep. */
+function keptBy(pieces: readonly unknown[]): number {
+  const ends = pieces.filter((piece) => typeof piece === 'number')
+  return ends.reduce((sum, end, n) => (n % 2 === 0 ? sum - end : sum + end), 0)
 }

@@ -2,9 +2,9 @@
 // anything is written or sent.
 
 import { types } from 'node:util'
+import { must } from '../../mesh/invariant.ts'
 import { COLLIDING, collide, MAX_CHAIN } from '../collisions.ts'
 import { classHere, isMap, isPlainDate, isSet, typeOf } from '../realms.ts'
-import { MAX_HOLES } from './exact.ts'
 import { isPlain } from './patches.ts'
 import { Reference } from './reference.ts'
 
@@ -25,15 +25,18 @@ const MAX_DEPTH = 500
 export const isTooDeep = (levels: number): boolean => levels > MAX_DEPTH
 const TOO_DEEP = `nested more than ${MAX_DEPTH} levels deep`
 
+/** The most holes in one list. With more, the index was probably meant as a key, and every reader has to visit all holes. */
+export const MAX_HOLES = 10_000
+
 /**
- * An object that is used in several places is written out in each. A few levels that each use the next one twice make
- * gigabytes. So many containers may come more than once.
+ * An object that is used in several places is written out in each, so a few levels that each use the next level twice make
+ * gigabytes. This limits how many containers may be repeats.
  */
 const MAX_REPEATED = 1_000_000
 
 /**
- * The largest encoded size of a number. A buffer that is too short is copied, and one that is too long makes V8 collect
- * garbage sooner.
+ * The largest encoded size of a number. The estimate sizes the encoder's buffer: a buffer that is too short is copied, and a
+ * buffer that is too long makes V8 collect garbage sooner.
  */
 const NUMBER_BYTES = 9
 /** The usual upper bound for the header of any other item. */
@@ -54,13 +57,13 @@ const ARRAY_TYPES: ReadonlySet<unknown> = new Set([
   Buffer,
 ])
 
-/** The name of a value in errors. A function is called only for an error. */
+/** The name of a value in errors. If it is a function, that is called only when there is an error. */
 type Root = string | (() => string)
 
 /**
- * Returns about how many bytes the value has when it is encoded. Throws {@link UnserialisableValue}; `root` names the
- * value in it. `levels`: how deep in a state the value will be. `isNew`: it enters a state, so its keys must not collide,
- * and it must have no getter, of which only the present value could be stored.
+ * Returns about how many bytes `value` has when it is encoded. Throws {@link UnserialisableValue}, whose path begins with `root`.
+ * `levels`: how deep in a state the value will be. `isNew`: the value enters a state, so its keys must not collide, and it must
+ * have no getter, because only the getter's present result could be stored.
  */
 export function checkUser(value: unknown, root: Root, levels = 0, isNew = false): number {
   try {
@@ -85,13 +88,13 @@ export function isOrdinary(value: object): boolean {
 
 /** Nobody will await a promise in a refused value, and an unhandled rejection would end more than this call. */
 function handleRejections(refused: unknown): void {
-  const left = new Set([refused])
+  const toVisit = new Set([refused])
   try {
-    for (const value of left) {
+    for (const value of toVisit) {
       if (types.isPromise(value)) value.catch(() => {})
-      else if (isMap(value) || isSet(value)) for (const item of value.values()) left.add(item)
+      else if (isMap(value) || isSet(value)) for (const item of value.values()) toVisit.add(item)
       else if (Array.isArray(value) || (typeof value === 'object' && value !== null && isPlain(value)))
-        for (const item of Object.values(value)) left.add(item)
+        for (const item of Object.values(value)) toVisit.add(item)
     }
   } catch {
     // A getter or a proxy threw, which is why the value was refused.
@@ -100,11 +103,11 @@ function handleRejections(refused: unknown): void {
 
 class Check {
   readonly #root: Root
-  /** Undefined: members are not checked. */
+  /** How deep in a state the checked value will be. Undefined: only the value itself is checked, and not its members. */
   readonly #levels: number | undefined
   /** The containers around the current value, up to `#depth`… */
   readonly #above: object[] = []
-  /** …and the place of the next one in each: a key or an index. In a Map, keys and values are counted in turn. */
+  /** …and the step from each container to the next: a key or an index. In a Map, keys and values are counted in turn. */
   readonly #steps: (string | number)[] = []
   #depth = 0
   bytes = 0
@@ -151,7 +154,7 @@ class Check {
     else if (type === Array && Array.isArray(value)) this.#list(value)
     else if (type === Map && isMap(value)) this.#map(value)
     else if (type === Set && isSet(value)) this.#set(value)
-    else if (isPlainDate(value, type)) this.#bare(value, 'a Date')
+    else if (isPlainDate(value, type)) this.#withoutProperties(value, 'a Date')
     else if (types.isPromise(value)) this.#refuse('a promise that was not awaited')
     else if (nameOf(type) === 'Float16Array')
       this.#refuse(
@@ -174,7 +177,8 @@ class Check {
   }
 
   #record(value: object): void {
-    // Together these take a third of the time of Reflect.ownKeys. They come first, because a getter may add a property.
+    // These two calls take a third of the time of Reflect.ownKeys. They come before the loop, because a getter may add a
+    // property.
     const names = Object.getOwnPropertyNames(value).length
     const symbols = Object.getOwnPropertySymbols(value).length
     let keys = 0
@@ -225,14 +229,14 @@ class Check {
   }
 
   #collection(value: ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>, what: string): void {
-    this.#bare(value, what)
+    this.#withoutProperties(value, what)
     if (this.#isNew && value.size > MAX_CHAIN && collide([...value.keys()]))
       this.#refuse(`${what} with ${COLLIDING}`)
   }
 
   /** Dates, Maps, Sets and binary data come back without properties of their own, so they must not have any. */
-  #bare(value: object, what: string): void {
-    // Hidden ones are the methods of a draft's view. The dates of fake timers have a `constructor` of their own.
+  #withoutProperties(value: object, what: string): void {
+    // Properties that are not enumerable are the methods of a draft's view. A date of fake timers has its own `constructor`.
     const property = Object.keys(value).find((key) => key !== 'constructor' || !types.isDate(value))
     if (property !== undefined) this.#refuse(`${what} with a property ${String(property)}`)
   }
@@ -241,7 +245,7 @@ class Check {
     const path = this.#steps
       .slice(0, this.#depth)
       .reduce<string>(
-        (to, step, depth) => pathIn(this.#above[depth]!, to, step),
+        (to, step, depth) => pathIn(must(this.#above[depth], 'the container of a step'), to, step),
         typeof this.#root === 'string' ? this.#root : this.#root(),
       )
     throw new UnserialisableValue(path, what)
@@ -254,13 +258,13 @@ function nameOf(type: unknown): string {
   return typeof name === 'string' && name !== '' ? name : 'an unnamed class'
 }
 
-/** Whether a key is that of a list's item. */
+/** Whether `key` is an index of a list, and not the name of a property. */
 export const isIndex = (key: string): boolean => String(Number(key) >>> 0) === key && key !== '4294967295'
 
-/** The keys of a list cost a string for each item, so longer lists are judged by their values. */
+/** `Object.keys` makes a string for each item, so a list longer than this is checked with `Object.values`. */
 const SHORT_LIST = 1000
 
-/** False if a list may have a hole or a property. A property comes last among its keys and its values. */
+/** False if `list` may have a hole or a property. A property would come last in both `Object.keys` and `Object.values`. */
 function hasOnlyItems(list: readonly unknown[]): boolean {
   const { length } = list
   if (length <= SHORT_LIST) {

@@ -5,16 +5,16 @@
 import { REFERENCE_TAG, SPECIAL_TAG } from '../cbor.ts'
 import { asBuffer, readValue, refuse } from '../cbor-reader.ts'
 import { type OwnForm, writeValue } from '../cbor-writer.ts'
+import { isBytes } from '../realms.ts'
 import { checkUser } from './checked.ts'
-import { ofSpecial, specialOf } from './exact.ts'
-import type { Patch } from './patches.ts'
+import { isPlain, type Patch } from './patches.ts'
 import { contentOf, type MakeRef, Reference, referentOf } from './reference.ts'
 
 export { checkUser, memberPath, UnserialisableValue } from './checked.ts'
 
 /**
- * Encodes a value that is known to be plain data: the mesh's own structures, or data that was checked or read before.
- * `bytes` is the length of the result, as far as known.
+ * Encodes a value that is known to be plain data: the mesh's own structures, or data that was checked or read before. `bytes` is
+ * the expected length of the result, if known.
  */
 export const encode = (value: unknown, bytes = 0): Uint8Array => writeValue(value, bytes, ownForm)
 
@@ -22,13 +22,13 @@ export const encode = (value: unknown, bytes = 0): Uint8Array => writeValue(valu
 export const decode = (bytes: Uint8Array): unknown => readValue(bytes, ofOwnTag)
 
 /**
- * Decodes a user's value. `makeRef` makes the references to actors in it usable. Throws like {@link decode}. A Buffer
- * comes back as one, whatever the class of `bytes`. It accepts keys that collide, so that a state can always be loaded.
+ * Decodes a user's value. `makeRef` makes its references to actors usable. Throws like {@link decode}. A Buffer comes back as a
+ * Buffer, whatever the class of `bytes`. Keys that collide are accepted, so that a state can always be loaded.
  */
 export const decodeUser = (bytes: Uint8Array, makeRef: MakeRef | undefined): unknown =>
   readValue(asBuffer(bytes), (tag, content) => ofOwnTag(tag, content, makeRef), true)
 
-/** Like {@link decodeUser}, for a value that a caller has chosen. It also throws for keys that collide. */
+/** Like {@link decodeUser}, for a value that a caller has chosen. Also throws for keys that collide (../collisions.ts). */
 export const decodeArguments = (bytes: Uint8Array, makeRef: MakeRef | undefined): unknown =>
   readValue(asBuffer(bytes), (tag, content) => ofOwnTag(tag, content, makeRef))
 
@@ -57,3 +57,33 @@ export const NO_PATCH = encode(undefined)
 /** The patch's shape is checked only when it is applied. */
 export const decodePatch = (bytes: Uint8Array, makeRef: MakeRef | undefined): Patch | undefined =>
   decodeUser(bytes, makeRef) as Patch | undefined
+
+/**
+ * CBOR has no form for half of a surrogate pair, a hole in a list, or an object without a prototype. Such a value is written as
+ * `SPECIAL_TAG` with this content, so that it comes back unchanged.
+ */
+type Special =
+  | readonly ['text', units: Uint8Array]
+  | readonly ['bare', members: object]
+  | readonly ['holes', items: readonly unknown[], ...indexes: number[]]
+
+/** Undefined if the value needs no special form. */
+function specialOf(value: unknown): Special | undefined {
+  if (typeof value === 'string')
+    return value.isWellFormed() ? undefined : ['text', Buffer.from(value, 'utf16le')]
+  if (!Array.isArray(value))
+    return Object.getPrototypeOf(value) === null ? ['bare', { ...(value as object) }] : undefined
+  const holes = [...value.keys()].filter((index) => !(index in value))
+  return holes.length === 0 ? undefined : ['holes', [...value], ...holes]
+}
+
+/** The value for a {@link Special}. Throws for other content. */
+function ofSpecial([kind, value, ...holes]: readonly unknown[]): unknown {
+  if (kind === 'text' && isBytes(value)) return Buffer.from(value).toString('utf16le')
+  if (kind === 'bare' && typeof value === 'object' && value !== null && isPlain(value))
+    return Object.setPrototypeOf(value, null)
+  if (kind !== 'holes' || !Array.isArray(value) || !holes.every(Number.isInteger))
+    throw new Error('a value of no kind that is known here')
+  for (const index of holes) delete value[index as number]
+  return value
+}

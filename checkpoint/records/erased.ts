@@ -1,10 +1,10 @@
 // An erased answer still shows that its call has run, so a repeat is refused and never executed.
 
-/** No value is encoded like this. */
+/** No value is encoded as zero bytes, so this cannot be taken for a result. */
 const ERASED = new Uint8Array()
 /**
- * Enough for `undefined`, a flag or a 32-bit number. Most sends and all control calls return no more, so their repeats
- * succeed.
+ * A result up to this size is not erased: `undefined`, a flag or a 32-bit number. Most sends and all control calls return no
+ * more, so their repeats still succeed.
  */
 const HARMLESS_BYTES = 5
 
@@ -13,7 +13,9 @@ export const erased = (result: Uint8Array): Uint8Array => (result.length > HARML
 export const isErased = (result: Uint8Array): boolean => result.length === 0
 
 interface Answers {
-  /** Erases the answers of the records up to that one. Those of a former incarnation have the number 0. */
+  /**
+   * Erases the answers of the records up to the sequence `upTo`. Answers inherited from a former incarnation have the sequence 0.
+   */
   erase(upTo: number): boolean
 }
 

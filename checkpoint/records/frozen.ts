@@ -6,7 +6,7 @@
 import { type Binary, shallowCopy } from './patches.ts'
 
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
-/** Not by `instanceof`: fake timers replace the class. */
+/** Does not use `instanceof`, because fake timers replace the class `Date`. */
 const isDate = (value: object): value is Date => Object.prototype.toString.call(value) === '[object Date]'
 const isLeaf = (value: object): boolean => isDate(value) || ArrayBuffer.isView(value)
 const isCollection = (value: object) => value instanceof Map || value instanceof Set
@@ -17,11 +17,13 @@ function membersOf(value: object): readonly unknown[] {
   return value instanceof Set ? [...value] : Object.values(value)
 }
 
-/** The parts of frozen values that can still be changed, and the containers above them. */
+/** The objects that freezing does not protect (Maps, Sets, dates and binary data), and the containers around them. */
 const changeable = new WeakSet<object>()
 const isChangeable = (value: unknown): value is object => isObject(value) && changeable.has(value)
 
-/** A reader that sorted a list would change it for all others, and the next patch would be applied to the wrong items. */
+/**
+ * Freezes `value` deeply. Otherwise a reader that sorts a list would change it for all, and the next patch would hit wrong items.
+ */
 export function frozen(value: unknown): unknown {
   if (!isObject(value)) return value
   if (ArrayBuffer.isView(value)) changeable.add(value)
@@ -33,12 +35,12 @@ export function frozen(value: unknown): unknown {
   return value
 }
 
-/** The values of one watch [watcher-cannot-corrupt]. */
+/** One watch's own copies of the objects that cannot be frozen [watcher-cannot-corrupt]. */
 export class OwnCopies {
   readonly #copies = new WeakMap<object, object>()
   #last: { readonly shared: unknown; readonly own: unknown } | undefined
 
-  /** For a result of {@link frozen}. Takes time in proportion to its changeable containers. */
+  /** The watch's own version of `shared`, a result of {@link frozen}. Takes time in proportion to the changeable containers. */
   of(shared: unknown): unknown {
     if (this.#last === undefined || !Object.is(this.#last.shared, shared))
       this.#last = { shared, own: this.#own(shared) }
@@ -60,8 +62,8 @@ export class OwnCopies {
   #ownContainer(shared: object, known: object | undefined): object {
     const members = membersOf(shared).map((member) => this.#own(member))
     const had = known && membersOf(known)
-    if (had?.length === members.length && members.every((member, at) => Object.is(member, had[at])))
-      return known!
+    const isIntact = had?.length === members.length && members.every((each, at) => Object.is(each, had[at]))
+    if (known && isIntact) return known
     if (Array.isArray(shared)) return members
     if (shared instanceof Set) return new Set(members)
     if (shared instanceof Map)
@@ -76,6 +78,6 @@ function ownLeaf(shared: object, known: object | undefined): object {
   if (isDate(shared)) return known && Object.is(Number(known), Number(shared)) ? known : new Date(shared)
   const [items, had] = [shared as Binary, known as Binary | undefined]
   let isIntact = had?.length === items.length && !(had.buffer as ArrayBuffer).detached
-  for (let at = 0; isIntact && at < items.length; at++) isIntact = Object.is(items[at], had![at])
-  return isIntact ? had! : Uint8Array.prototype.slice.call(items) // Buffer's own `slice` copies nothing
+  for (let at = 0; had && isIntact && at < items.length; at++) isIntact = Object.is(items[at], had[at])
+  return had && isIntact ? had : Uint8Array.prototype.slice.call(items) // Buffer's own `slice` copies nothing
 }

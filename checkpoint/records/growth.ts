@@ -3,12 +3,12 @@
 import { encode } from './codec.ts'
 import { type Collection, ENTRIES, entriesOf, KEYS, type Patch, PIECES, VALUE } from './patches.ts'
 
-/** All numbers and flags count alike. Otherwise a debit would be a deletion whenever the balance needs a byte less. */
+/** All numbers and flags count alike. Otherwise a debit would count as a deletion whenever the balance needs a byte less. */
 const SCALAR_BYTES = 1
 
 type Sequence = string | readonly unknown[] | Uint8Array
 
-/** In about the bytes of a snapshot; negative if the value shrinks. The patch must fit. */
+/** By about how many encoded bytes `value` grows; negative if it shrinks. `patch` must fit `value`, and is not applied. */
 export function growthOf(value: unknown, patch: Patch): number {
   switch (patch[0]) {
     case VALUE:
@@ -42,7 +42,7 @@ function ofPieces(old: Sequence, patch: Patch): number {
   let bytes = 0
   for (const [index, item] of membersOf(patch)) bytes += growthOf(old[index as number], item)
   for (let at = 0; at < pieces.length; at++) {
-    const piece = pieces[at]!
+    const piece = pieces[at]
     if (typeof piece === 'number') kept.push([piece, pieces[++at] as number])
     else bytes += sizeOf(piece)
   }

@@ -4,6 +4,7 @@
 //
 // A request names the journal's committed length. An answer never contains anything at or beyond it [read-only-committed].
 
+import { invariant } from '../../mesh/invariant.ts'
 import type { ActorKey, LogKey, RecordedLife, Tally } from '../mesh-types.ts'
 import type { LogStore } from '../store/port.ts'
 import { type Mark, Marks } from './marks.ts'
@@ -17,15 +18,15 @@ export interface ActorEpoch {
   readonly epoch: number
 }
 
-/** Gets each block that was read back for a state. */
+/** Is given each block that the inventory reads while it looks for one actor, so that the restore need not read it again. */
 export type KeepBlock = (journal: LogKey, blockNumber: number, block: Uint8Array) => void
 
 /** Bytes read at a time while scanning, to limit memory. */
 const SCAN_BYTES = 512 * 1024
-/** Each step back reads as many blocks as all before it, within these limits. */
+/** Each step back reads as many blocks as all earlier steps together, within these limits. */
 const BACK_LEAST = 16
 const BACK_MOST = 128
-/** A step through large blocks has about this size, so that it does not go far beyond a large state. */
+/** A step through large blocks reads about this many bytes, so that it does not go far beyond the start of a large state. */
 const STEP_BYTES = 4 * 1024 * 1024
 /** Reading a block from the store costs as much as inventorying this many records. */
 const BLOCK_RECORDS = 4
@@ -36,13 +37,13 @@ export interface Trace extends Omit<Tags, 'tally' | 'changedAt'> {
   readonly epoch: number
   /** The sequence of the last record. */
   readonly sequence: number
-  /** The blocks of its last link, ascending: from a snapshot on, or from the delta that names `base`. */
+  /** The blocks of the actor's last link, ascending: from a snapshot on, or from the delta that names `base`. */
   readonly blocks: readonly number[]
 }
 
 /**
- * What a journal has of a name: the incarnation of its records, or null if they have several. And if they are a single
- * snapshot, its sequence.
+ * What a journal has of a name. `incarnation`: null if there is no record, or the records are of several incarnations.
+ * `onlySnapshot`: the sequence of the only record, if that is a snapshot.
  */
 export type Contents = readonly [incarnation: number | null, onlySnapshot: number | null]
 
@@ -72,7 +73,8 @@ export function livesIn(blocks: readonly Uint8Array[]): readonly RecordedLife[] 
         if (isHashed || tags?.base || kind !== 'delta') lives.set(name, { actor, epoch, isHashed })
       }
     } catch (error) {
-      // The actors that may depend on such a block fail when they are read back. The others need not.
+      // Skip an unreadable block. The actors that may depend on it fail when they are restored, and the other actors need not
+      // fail.
       if (!(error instanceof UnreadableBlock)) throw error
     }
   return [...lives.values()]
@@ -87,7 +89,7 @@ export class JournalInventory {
   readonly #marks = new Marks()
   readonly #mayBeDue = new Set<ActorKey>()
   #sorted: readonly ActorKey[] = []
-  /** The blocks from `#from` up to `#to` are read. */
+  /** The blocks from `#from` up to, but not including, `#to` have been read. */
   #from = 0
   #to = 0
   #lastBlockBytes = 0
@@ -111,8 +113,8 @@ export class JournalInventory {
   }
 
   /**
-   * Reads until the newest trace of the actor below `length` is known; without an actor, everything below it. False if
-   * this store does not have that many blocks. Throws if an answer may depend on an unreadable block.
+   * Reads until the newest trace of `actor` below the block `length` is known; without `actor`, reads all blocks below `length`.
+   * False if this store does not have that many blocks. Throws if an answer may depend on an unreadable block.
    */
   async read(length: number, actor?: ActorKey): Promise<boolean> {
     if (this.#to < length && (await this.#store.length(this.#journal)) < length) return false
@@ -125,7 +127,7 @@ export class JournalInventory {
     return true
   }
 
-  /** Whether {@link read} would have nothing to do. Throws like it. */
+  /** Whether {@link read} would have nothing to do. Throws if an answer may depend on an unreadable block. */
   knows(length: number, actor?: ActorKey): boolean {
     if (this.#to < length) return false
     if (this.#from === 0 && this.#unreadable === undefined) return true
@@ -190,7 +192,7 @@ export class JournalInventory {
     return this.#marks.of(actor, length).flatMap(({ tally }) => (tally ? [tally] : []))
   }
 
-  /** Includes each name with a trace that is ever due, or has waiting work. Most names have none. */
+  /** Includes each name with a trace that has a due time or waiting work. Most names have neither, and need no look. */
   mayBeDue(): Iterable<ActorKey> {
     return this.#mayBeDue
   }
@@ -205,7 +207,7 @@ export class JournalInventory {
     return this.#marks.actors.keys()
   }
 
-  /** The same in order, which takes time if they are many. */
+  /** All names that were read, sorted. That takes time if there are many new names. */
   get names(): readonly ActorKey[] {
     if (this.#sorted.length < this.size)
       this.#sorted = [...this.#sorted, ...this.actors().drop(this.#sorted.length)].sort()
@@ -223,6 +225,7 @@ export class JournalInventory {
       : [Math.max(0, this.#from - step), this.#from]
     const headers = await this.#headersIn(from, to, isForState)
     if (headers === undefined) return false
+    invariant(isOnwards ? this.#to === from : this.#from === to, 'an inventory has one read at a time')
     // Each block is added in one step, because requests are answered in between.
     for (const entries of isOnwards ? headers : headers.reverse()) {
       await this.#throttle(entries.length / 2)
@@ -230,13 +233,13 @@ export class JournalInventory {
       for (const entry of isOnwards ? entries : entries.toReversed())
         this.#marks.add(entry, block, isOnwards ? 'newest' : 'oldest')
       for (const [n, { actor, tags }] of entries.entries())
-        if ((tags?.wakeAt !== NEVER || tags.hasWaitingWork) && !isContinued(entries[n]!, entries[n + 1]))
+        if ((tags?.wakeAt !== NEVER || tags.hasWaitingWork) && !isContinued(actor, entries[n + 1]))
           this.#mayBeDue.add(actor)
     }
     return true
   }
 
-  /** Oldest first. */
+  /** The entries of each block from `from` up to `to`, oldest block first. Undefined if the store lacks a block. */
   async #headersIn(
     from: number,
     to: number,
@@ -271,10 +274,10 @@ export class JournalInventory {
 
 const isSameLife = (a: Mark, b: Mark): boolean => a.epoch === b.epoch && a.incarnation === b.incarnation
 
-/** No trace ends with the entry, because a whole delta follows it in its block. */
-const isContinued = ({ actor }: BlockEntry, next: BlockEntry | undefined): boolean =>
+/** Whether `next` is a whole delta of `actor`. Then no trace ends with the actor's entry before `next` in the same block. */
+const isContinued = (actor: ActorKey, next: BlockEntry | undefined): boolean =>
   next?.actor === actor && next.kind === 'delta' && next.parts === 1
 
 /** The inventory needs only the last of consecutive deltas in a block. */
 const isSuperseded = (entry: BlockEntry, next: BlockEntry | undefined): boolean =>
-  entry.kind === 'delta' && !entry.tags?.tally && !entry.tags?.base && isContinued(entry, next)
+  entry.kind === 'delta' && !entry.tags?.tally && !entry.tags?.base && isContinued(entry.actor, next)

@@ -3,8 +3,8 @@
 const LARGE_BYTES = 1024 * 1024
 
 /**
- * For bytes that stay in memory longer than what they came with, such as a frame or the writer's buffer: a copy, unless
- * they are large themselves.
+ * Returns a copy of `bytes`, which can be kept without keeping the buffer around them alive, such as a frame or the writer's
+ * buffer. Large arrays are returned as they are.
  */
 export const kept = (bytes: Uint8Array): Uint8Array =>
   bytes.length > LARGE_BYTES ? bytes : new Uint8Array(bytes)

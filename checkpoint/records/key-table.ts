@@ -9,15 +9,18 @@
 // - [owner-gets-a-share] An owner, such as a user of a gateway, gets only a small part of the room that is still free. So
 //   it cannot lock others out, and each further greedy owner gets less.
 
+import { invariant, must } from '../../mesh/invariant.ts'
 import { bytes, flag, list, number, object, text, tuple } from '../shapes.ts'
 import { erased } from './erased.ts'
 import { kept } from './kept.ts'
 
-/** The memory of all answers of one actor, unless its host has less. */
+/** The most memory that the answers of one actor may take. A host with little memory sets a lower limit. */
 export const MAX_ANSWER_BYTES = 256 * 1024 * 1024
-/** The memory of an answer besides its result. */
+/** The memory that an answer takes besides its result. */
 const ANSWER_BYTES = 512
-/** Unconfirmed answers of one session, which each of its calls copies. Also unfinished calls of one actor. */
+/**
+ * The most unconfirmed answers of one session, because each call copies their list. Also the most unfinished calls of an actor.
+ */
 export const MAX_OPEN = 10_000
 /** An owner may hold the free room divided by this [owner-gets-a-share]. */
 const SHARES = 64
@@ -26,7 +29,7 @@ const SWEEP_MS = 60_000
 
 /** Says which calls are repeats of each other, whichever peers make them. */
 export interface CallKey {
-  /** A hash of the key, or of the session's ID. With an owner, a hash of that and a dot come first. */
+  /** A hash of the key, or of the session's ID. If the key has an owner, the owner's hash and a dot come first. */
   readonly name: string
   readonly isSession: boolean
   readonly n: number
@@ -50,9 +53,9 @@ export const placeOf = ({ name, n }: CallKey): string => `${name} ${n}`
 /** The beginning of a key's name that stands for its owner. Empty if it has none. */
 export const ownerIn = (name: string): string => name.slice(0, name.indexOf('.') + 1)
 
-/** A call as it is in a record. */
+/** A keyed call with its answer, as a record stores it. */
 export interface SettledKey extends Omit<CallKey, 'isSession'> {
-  /** Wall-clock milliseconds. */
+  /** When the entry expires, in wall-clock milliseconds. */
   readonly until: number
   /** The encoded result, or the encoded error. */
   readonly result: Uint8Array
@@ -60,13 +63,15 @@ export interface SettledKey extends Omit<CallKey, 'isSession'> {
 }
 
 export interface KeptAnswer extends Pick<SettledKey, 'digest' | 'result' | 'isError'> {
-  /** The record with the call's change. */
+  /** The sequence of the record with the call's change. */
   readonly sequence: number
 }
 
 type AnswerData = readonly [n: number, digest: string, result: Uint8Array, isError: boolean, sequence: number]
 
-/** It never changes, so a snapshot that is made in slices needs no copy of it. */
+/**
+ * The entry of one key or session. A line is replaced and never changed, so a snapshot that is made in slices need not copy it.
+ */
 type Line = readonly [name: string, until: number, floor: number, answers: readonly AnswerData[]]
 
 /** The entries as a snapshot stores them. */
@@ -75,10 +80,11 @@ export type KeyTableData = readonly Line[]
 const bytesOf = (answers: readonly AnswerData[] = []): number =>
   answers.reduce((sum, answer) => sum + ANSWER_BYTES + answer[2].length, 0)
 
-/** Splits the entries into parts that take about that much memory, each of which is a slice of work. */
+/** Splits `data` into parts that take about `sliceBytes` of memory, so that each part is one slice of work. */
 export function* slicesOf(data: KeyTableData, sliceBytes: number): Generator<KeyTableData> {
   for (let from = 0, to = 0; from < data.length; from = to) {
-    for (let size = 0; to < data.length && size < sliceBytes; to++) size += bytesOf(data[to]![3])
+    for (let size = 0; to < data.length && size < sliceBytes; to++)
+      size += bytesOf(must(data[to], 'a line')[3])
     yield data.slice(from, to)
   }
 }
@@ -110,12 +116,12 @@ export class KeyTable {
     return this.#bytes
   }
 
-  /** `owner`: as {@link ownerIn} gives it. */
+  /** `owner` is a result of {@link ownerIn}. */
   hasKeysOf(owner: string): boolean {
     return this.#bytesByOwner.has(owner)
   }
 
-  /** Undefined if it is empty. */
+  /** Undefined if the table is empty. */
   toData(): KeyTableData | undefined {
     return this.#lines.size === 0 ? undefined : [...this.#lines.values()]
   }
@@ -131,8 +137,8 @@ export class KeyTable {
   }
 
   /**
-   * [key-expires-by-time], [owner-gets-a-share]. A call gets the room of the answers that it confirms. `unfinished`: the
-   * calls in the task queue, which are sure of an entry.
+   * Whether a new call's answer fits: no entry is evicted [key-expires-by-time], and an owner has a limit [owner-gets-a-share].
+   * The answers that the call confirms count as free room. `unfinished`: the calls in the task queue, which are sure of an entry.
    */
   hasRoom(
     { name, floor }: CallKey,
@@ -153,27 +159,28 @@ export class KeyTable {
 
   settle({ name, n, floor, digest, until, result, isError }: SettledKey, sequence: number): void {
     const [, lastUntil, lastFloor, answers] = this.#lines.get(name) ?? [name, until, floor, []]
-    // [session-confirms-answers]. A replay may still have an answer with this number, which the live actor had forgotten.
+    // Drop the confirmed answers [session-confirms-answers], and an old answer for `n`: a replay may still have an entry that had
+    // expired in the live actor.
     const open = answers.filter((answer) => answer[0] >= floor && answer[0] !== n)
     const added: AnswerData = [n, digest, kept(result), isError, sequence]
     this.#put(name, [name, Math.max(lastUntil, until), Math.max(lastFloor, floor), open.concat([added])])
   }
 
-  /** Removes expired entries [key-expires-by-time]. `wall`: milliseconds. */
+  /** Removes the entries that have expired at the wall-clock time `wall` [key-expires-by-time], at most once in `SWEEP_MS`. */
   forget(wall: number): void {
     if (Math.abs(wall - this.#sweptAt) < SWEEP_MS) return
     this.#sweptAt = wall
     for (const line of this.#lines.values()) if (line[1] <= wall) this.#put(line[0], undefined)
   }
 
-  /** See erased.ts. */
+  /** Erases the results of the records up to the sequence `upTo` (erased.ts). Returns whether there was anything to erase. */
   erase(upTo: number): boolean {
     let hasErased = false
     this.load(
       this.#mapped(([n, digest, result, isError, sequence]) => {
-        const left = sequence > upTo ? result : erased(result)
-        hasErased ||= left !== result
-        return [n, digest, left, isError, sequence]
+        const remains = sequence > upTo ? result : erased(result)
+        hasErased ||= remains !== result
+        return [n, digest, remains, isError, sequence]
       }),
     )
     return hasErased
@@ -195,6 +202,7 @@ export class KeyTable {
     this.#bytes += growth
     const owner = ownerIn(name)
     const held = (this.#bytesByOwner.get(owner) ?? 0) + growth
+    invariant(held >= 0, 'the bytes of an owner are never negative')
     if (held === 0) this.#bytesByOwner.delete(owner)
     else this.#bytesByOwner.set(owner, held)
   }

@@ -6,6 +6,7 @@
 // The first frame has everything except the state and the key table. The pieces of the state follow (pieces.ts), and then
 // the entries of that table.
 
+import { must } from '../../mesh/invariant.ts'
 import { freeOutput } from '../free-buffer.ts'
 import { tuple } from '../shapes.ts'
 import { decode, encode } from './codec.ts'
@@ -13,6 +14,7 @@ import { type KeyTableData, keyTableData, slicesOf } from './key-table.ts'
 import { Builder, encodePieces, PIECE_BYTES } from './pieces.ts'
 import { BESIDES, type Besides, PART_BYTES, type SnapshotBody, snapshotOf } from './records.ts'
 import type { MakeRef } from './reference.ts'
+import type { Sliced } from './slices.ts'
 
 const FORMAT = 1
 const LENGTH_BYTES = 4
@@ -20,12 +22,12 @@ const head = tuple<Besides>(...BESIDES)
 
 export type LargeSnapshot = Omit<SnapshotBody, 'state'> & { readonly state: object }
 
-/** Each step is a slice of work; returns the parts. */
+/** Returns the parts of the record's body. */
 export function* encodeLarge(
   { state, calls, taskQueue, unrecorded, version, fields = [], keys, init }: LargeSnapshot,
   pieceBytes = PIECE_BYTES,
   partBytes = PART_BYTES,
-): Generator<undefined, readonly Uint8Array[]> {
+): Sliced<readonly Uint8Array[]> {
   const writer = new PartWriter(partBytes)
   writer.write(Uint8Array.of(FORMAT))
   writer.frame(encode([calls, taskQueue ?? null, unrecorded ?? null, version, fields, null, init ?? null]))
@@ -43,17 +45,17 @@ export function* encodeLarge(
 
 export const isLarge = (parts: readonly Uint8Array[]): boolean => parts[0]?.[0] === FORMAT
 
-/** Each step is a slice of work. Throws if the bytes are no such snapshot. */
+/** Throws if `parts` are not the result of {@link encodeLarge}. */
 export function* decodeLarge(
   parts: readonly Uint8Array[],
   makeRef: MakeRef | undefined,
-): Generator<undefined, LargeSnapshot> {
+): Sliced<LargeSnapshot> {
   const reader = new PartReader(parts)
   reader.read(1)
   const besides = head(decode(reader.frame()))
   const builder = new Builder(makeRef, reader.left)
   const keys: KeyTableData[number][] = []
-  while (!reader.isAtEnd) {
+  while (reader.left > 0) {
     yield undefined
     if (!builder.isComplete) builder.add(reader.frame())
     else for (const line of keyTableData(decode(reader.frame()))) keys.push(line)
@@ -64,17 +66,17 @@ export function* decodeLarge(
 class PartWriter {
   readonly #parts: Uint8Array[] = []
   readonly #partBytes: number
-  /** The pieces of the next part. It is allocated when its size is known, because the last part may be small. */
+  /** The pieces of the next part. The part is allocated only when its size is known, because the last part may be small. */
   #pieces: Uint8Array[] = []
   #size = 0
-  /** The frames that end in the next part. */
+  /** The frames that end in the next part. Their buffers are freed once that part has copied them. */
   #frames: Uint8Array[] = []
 
   constructor(partBytes: number) {
     this.#partBytes = partBytes
   }
 
-  /** Takes over the output of an encoder. */
+  /** Writes `bytes` after their length. `bytes` must be the output of an encoder, and must not be used again: it is freed. */
   frame(bytes: Uint8Array): void {
     const length = new Uint8Array(LENGTH_BYTES)
     new DataView(length.buffer).setUint32(0, bytes.length)
@@ -128,14 +130,6 @@ class PartReader {
     return this.#left
   }
 
-  get isAtEnd(): boolean {
-    while (this.#part < this.#parts.length && this.#at >= this.#parts[this.#part]!.length) {
-      this.#part++
-      this.#at = 0
-    }
-    return this.#part >= this.#parts.length
-  }
-
   frame(): Uint8Array {
     const length = this.read(LENGTH_BYTES)
     return this.read(new DataView(length.buffer, length.byteOffset, LENGTH_BYTES).getUint32(0))
@@ -151,11 +145,14 @@ class PartReader {
     }
     const bytes = new Uint8Array(count)
     for (let at = 0; at < count; ) {
-      if (this.isAtEnd) break
-      const taken = this.#parts[this.#part]!.subarray(this.#at, this.#at + count - at)
+      const part = must(this.#parts[this.#part], 'a part with the unread bytes')
+      const taken = part.subarray(this.#at, this.#at + count - at)
       bytes.set(taken, at)
       this.#at += taken.length
       at += taken.length
+      if (at === count) break
+      this.#part++
+      this.#at = 0
     }
     return bytes
   }

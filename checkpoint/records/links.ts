@@ -14,6 +14,7 @@
 // - [base-is-in-last-link] An inventory knows only an actor's last link in a journal and epoch. So once another link has begun,
 //   nothing builds on the one that it replaces, even if more of that is acknowledged.
 
+import { must } from '../../mesh/invariant.ts'
 import type { LogKey } from '../mesh-types.ts'
 import type { Restated } from './records.ts'
 
@@ -21,22 +22,22 @@ import type { Restated } from './records.ts'
 export interface Link {
   readonly journal: LogKey
   readonly epoch: number
-  /** That of its last record. Its blocks may have later ones, which do not belong to the chain. */
+  /** The sequence of the link's last record. `blocks` may have later records, which do not belong to the chain. */
   readonly sequence: number
-  /** Ascending. */
+  /** The numbers of the blocks with the link's records, ascending. */
   readonly blocks: readonly number[]
-  /** Undefined if it begins with the snapshot. */
+  /** The previous link. Undefined if this link begins with the snapshot. */
   readonly before: Link | undefined
 }
 
-/** The links that end with that one, oldest first. With `after`, only those after it. */
+/** The links of the chain that ends with `last`, oldest first. With `after`, only the links after that link. */
 export function linksOf(last: Link | undefined, after?: Link): readonly Link[] {
   const links: Link[] = []
   for (let link = last; link !== undefined && link !== after; link = link.before) links.push(link)
   return links.reverse()
 }
 
-/** A link without other fields, which stays as it is while the original grows. */
+/** A copy of a link that stays as it is while the original grows. Drops the further fields of a subtype. */
 export const copyOf = ({ journal, epoch, sequence, blocks, before }: Link) => ({
   journal,
   epoch,
@@ -49,16 +50,16 @@ export const copyOf = ({ journal, epoch, sequence, blocks, before }: Link) => ({
 export class ChainEnd {
   #last: ReturnType<typeof copyOf> | undefined
   #tail: Restated[] = []
-  /** The first record of a link of which nothing is acknowledged yet. */
-  #begun: number | undefined
-  /** The tail as it would be without acknowledgements, during {@link cutBack}. */
-  #held: Restated[] | undefined
+  /** The first sequence of a new link, until a record of that link is acknowledged. */
+  #nextLinkFrom: number | undefined
+  /** During {@link cutBack}: the tail as it would be without the acknowledgements that came meanwhile. */
+  #wholeTail: Restated[] | undefined
 
   constructor(last?: Link) {
     this.#last = last && copyOf(last)
   }
 
-  /** Undefined until the snapshot is acknowledged. It grows in place. */
+  /** The newest link, which grows in place. Undefined until the snapshot is acknowledged. */
   get last(): Link | undefined {
     return this.#last
   }
@@ -66,52 +67,55 @@ export class ChainEnd {
   get tail(): readonly Restated[] {
     return this.#tail
   }
-  /** Whether a recovery would need exactly the journals of these links. If not, a new link is on its way. */
+  /**
+   * Whether a recovery would need exactly the journals of {@link last} and its predecessors. False while a new link is in flight.
+   */
   get isSettled(): boolean {
-    return this.#last !== undefined && this.#begun === undefined
+    return this.#last !== undefined && this.#nextLinkFrom === undefined
   }
 
   begin(sequence: number): void {
-    this.#begun = sequence
+    this.#nextLinkFrom = sequence
   }
 
   add(delta: Restated): void {
     this.#tail.push(delta)
-    this.#held?.push(delta)
+    this.#wholeTail?.push(delta)
   }
 
-  /** The records up to `sequence` are acknowledged. The latest ones are in the blocks from `first` to `blockNumber`. */
+  /** The records up to `sequence` are acknowledged. Those of the last `take` are in the blocks from `first` to `blockNumber`. */
   acknowledged(journal: LogKey, epoch: number, sequence: number, first: number, blockNumber: number): void {
-    if (this.#begun !== undefined) {
-      if (sequence < this.#begun) return // [base-is-in-last-link]
-      this.#begun = undefined
+    if (this.#nextLinkFrom !== undefined) {
+      if (sequence < this.#nextLinkFrom) return // [base-is-in-last-link]
+      this.#nextLinkFrom = undefined
       this.#last = { journal, epoch, sequence, blocks: [first], before: this.#last }
     }
-    const last = this.#last!
+    const last = must(this.#last, 'the link that was acknowledged')
     last.sequence = sequence
-    for (let block = Math.max(first, last.blocks.at(-1)! + 1); block <= blockNumber; block++)
+    for (let block = Math.max(first, (last.blocks.at(-1) ?? -1) + 1); block <= blockNumber; block++)
       last.blocks.push(block)
     if (this.#tail.length > 0) this.#tail = this.#tail.filter(([each]) => each > sequence) // [base-is-acknowledged]
   }
 
   /**
-   * Moves all that follows `base` into the tail. `read` gets the deltas of those links, while the actor goes on writing.
-   * `then` runs in the same step as the change, and has to see to a new link. One at a time.
+   * Drops the links after `base`, and moves their deltas into the tail. `read` fetches those deltas, while the actor goes on
+   * writing. `then` runs in the same synchronous step as the move, and has to cause a record that begins a new link. Calls must
+   * not overlap.
    */
   async cutBack(
     base: Link,
     read: (last: Link) => Promise<readonly Restated[]>,
     then: () => void,
   ): Promise<void> {
-    this.#held = [...this.#tail]
+    this.#wholeTail = [...this.#tail]
     try {
-      const written = await read(copyOf(this.#last!))
+      const written = await read(copyOf(must(this.#last, 'a link after the base')))
       then()
-      this.#tail = [...written, ...this.#held]
+      this.#tail = [...written, ...this.#wholeTail]
       this.#last = copyOf(base)
-      this.#begun = Number.POSITIVE_INFINITY
+      this.#nextLinkFrom = Number.POSITIVE_INFINITY
     } finally {
-      this.#held = undefined
+      this.#wholeTail = undefined
     }
   }
 }

@@ -1,6 +1,7 @@
 // The header entries of one journal, by actor. A replica has some hundred thousand of them for as long as the journal is
 // open. As objects they would prolong every garbage collection, so they are rows of numbers outside the heap.
 
+import { must } from '../../mesh/invariant.ts'
 import type { ActorKey } from '../mesh-types.ts'
 import { ABSENCES, type BlockEntry, beginsLink, type Tags } from './records.ts'
 
@@ -11,11 +12,13 @@ export interface Mark extends Pick<BlockEntry, 'incarnation' | 'epoch' | 'sequen
   readonly endsRecord: boolean
 }
 
+/** A row: the link to another row, block, incarnation, epoch, sequence, flags, `wakeAt`, `endedAt`, `tally` (3), `base` (3). */
 const COLUMNS = 14
 const ROWS_PER_CHUNK = 256
 const NONE = -1
+const NO_TAGS: Tags = {}
 
-// The bits of one column. The absence is above them.
+// The bits of the column of flags. The bits above them hold the index in `ABSENCES` plus 1, or 0.
 const BEGINS_LINK = 1
 const ENDS_RECORD = 2
 const WAITING_WORK = 4
@@ -23,15 +26,16 @@ const HALTED = 8
 const ABSENCE_SHIFT = 4
 
 const offsetOf = (row: number): number => (row % ROWS_PER_CHUNK) * COLUMNS
+const cell = (chunk: Float64Array, at: number): number => must(chunk[at], 'a cell of a row')
 const given = (value: number): number | undefined => (value === NONE ? undefined : value)
 
 export class Marks {
-  /** An actor's rows form a ring, so it can grow at both ends. Each links to the next older one, the oldest to the newest. */
+  /** An actor's rows form a ring, which can grow at both ends. Each row links to the next older row, the oldest to the newest. */
   readonly #oldest = new Map<ActorKey, number>()
   readonly #chunks: Float64Array[] = []
   #rows = 0
 
-  /** In the order in which they were first added. */
+  /** The actors with marks, in the order in which they were first added. */
   get actors(): Pick<ReadonlyMap<ActorKey, unknown>, 'keys' | 'size'> {
     return this.#oldest
   }
@@ -43,26 +47,15 @@ export class Marks {
     const oldest = this.#oldest.get(actor) ?? row
     const link = oldest === row ? row : this.#linkOf(oldest)
     const [chunk, at] = [this.#chunkOf(row), offsetOf(row)]
-    chunk.set(
-      [
-        link,
-        block,
-        incarnation,
-        epoch,
-        sequence,
-        flagsOf(entry),
-        tags?.wakeAt ?? NONE,
-        tags?.endedAt ?? NONE,
-      ],
-      at,
-    )
+    const { wakeAt = NONE, endedAt = NONE } = tags ?? NO_TAGS
+    chunk.set([link, block, incarnation, epoch, sequence, flagsOf(entry), wakeAt, endedAt], at)
     chunk.set(tags?.tally ?? [NONE], at + 8)
     chunk.set(tags?.base ?? [NONE], at + 11)
     this.#chunkOf(oldest)[offsetOf(oldest)] = row
     if (oldest === row || end === 'oldest') this.#oldest.set(actor, row)
   }
 
-  /** Those in the blocks below `length` [read-only-committed], newest first. */
+  /** The marks of `actor` in the blocks below `length` [read-only-committed], newest first. */
   of(actor: ActorKey, length: number): readonly Mark[] {
     const oldest = this.#oldest.get(actor)
     const marks: Mark[] = []
@@ -75,11 +68,11 @@ export class Marks {
   }
 
   #linkOf(row: number): number {
-    return this.#chunkOf(row)[offsetOf(row)]!
+    return cell(this.#chunkOf(row), offsetOf(row))
   }
 
   #chunkOf(row: number): Float64Array {
-    return this.#chunks[Math.floor(row / ROWS_PER_CHUNK)]!
+    return must(this.#chunks[Math.floor(row / ROWS_PER_CHUNK)], 'the chunk of a row')
   }
 }
 
@@ -90,22 +83,25 @@ const flagsOf = ({ kind, part, parts, tags }: BlockEntry): number =>
   (tags?.isHalted ? HALTED : 0) |
   ((tags?.absence ? ABSENCES.indexOf(tags.absence) + 1 : 0) << ABSENCE_SHIFT)
 
+const tripleAt = (chunk: Float64Array, at: number): readonly [number, number, number] | undefined =>
+  chunk[at] === NONE ? undefined : [cell(chunk, at), cell(chunk, at + 1), cell(chunk, at + 2)]
+
 function markAt(chunk: Float64Array, at: number): Mark {
-  const flags = chunk[at + 5]!
+  const flags = cell(chunk, at + 5)
   const absence = flags >> ABSENCE_SHIFT
   return {
-    block: chunk[at + 1]!,
-    incarnation: chunk[at + 2]!,
-    epoch: chunk[at + 3]!,
-    sequence: chunk[at + 4]!,
+    block: cell(chunk, at + 1),
+    incarnation: cell(chunk, at + 2),
+    epoch: cell(chunk, at + 3),
+    sequence: cell(chunk, at + 4),
     beginsLink: (flags & BEGINS_LINK) > 0,
     endsRecord: (flags & ENDS_RECORD) > 0,
     hasWaitingWork: (flags & WAITING_WORK) > 0,
     isHalted: (flags & HALTED) > 0,
     absence: absence === 0 ? undefined : ABSENCES[absence - 1],
-    wakeAt: given(chunk[at + 6]!),
-    endedAt: given(chunk[at + 7]!),
-    tally: chunk[at + 8] === NONE ? undefined : [chunk[at + 8]!, chunk[at + 9]!, chunk[at + 10]!],
-    base: chunk[at + 11] === NONE ? undefined : [chunk[at + 11]!, chunk[at + 12]!, chunk[at + 13]!],
+    wakeAt: given(cell(chunk, at + 6)),
+    endedAt: given(cell(chunk, at + 7)),
+    tally: tripleAt(chunk, at + 8),
+    base: tripleAt(chunk, at + 11),
   }
 }

@@ -16,17 +16,17 @@
 // - [ambiguous-rerun-fails] A new call in a place where an earlier run has made another one that took effect is not
 //   executed. Its work fails.
 
-/** No part has a dot or a tilde. */
+/** No field contains a dot or a tilde, which separate the fields in a path. */
 export interface NestedPath {
-  /** A hash of its method, its actor, and the place of its parent. *Siblings* have the same. */
+  /** A hash of the call's method, its target, and the place of its parent call. Calls with the same route are *siblings*. */
   readonly route: string
-  /** How many siblings its run has made before it. */
+  /** How many siblings the same run has made before this call. */
   readonly position: number
-  /** A hash of its position among the writes of its run to that actor, whatever their methods. */
+  /** A hash of the call's position among the run's writes to the same target, whatever their methods. */
   readonly slot: string
-  /** How often its parent had thrown before this run. */
+  /** How often the parent call had thrown before this run. */
   readonly throws: number
-  /** A hash of its parent's identity, of its actor, method and arguments or key, and of the number of such calls before it. */
+  /** A hash of the parent's identity, of the target, method and arguments or key, and of the number of equal calls before. */
   readonly identity: string
 }
 
@@ -48,11 +48,14 @@ export function readPath(path: string): NestedPath | undefined {
 export const siblingPlace = ({ route, position }: Pick<NestedPath, 'route' | 'position'>): string =>
   `${route}.${position}`
 
-/** No two calls of one run have one of these in common [ambiguous-rerun-fails]. Empty if the call is not nested. */
+/**
+ * The places that a call occupies. No two calls of one run share a place [ambiguous-rerun-fails]. Empty if the call is not
+ * nested.
+ */
 export function placesOf(path: string): readonly string[] {
   const call = readPath(path)
   return call ? [siblingPlace(call), call.slot] : []
 }
 
-/** A call table has the error of a call under this path. */
+/** The path under which a call table stores the error of the call with `path`. */
 export const errorPath = (path: string): string => `${path}!`

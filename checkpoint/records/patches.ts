@@ -53,8 +53,8 @@ export function shallowCopy(container: object): object {
 }
 
 /**
- * Applies a patch in place, and returns the new value. With `owned`, only the containers in it may be changed: others
- * are copied first, and the copies are added. Throws if the patch does not fit; it may come from another peer.
+ * Applies a patch in place, and returns the new value. With `owned`, only the containers in that set are changed: any other is
+ * copied first, and the copy joins `owned`. Throws if the patch does not fit, which it may not if it comes from another peer.
  */
 export function patched(value: unknown, patch: Patch, owned?: WeakSet<object>): unknown {
   if (!Array.isArray(patch)) throw misfit()
@@ -79,7 +79,9 @@ export function patched(value: unknown, patch: Patch, owned?: WeakSet<object>): 
 
 const misfit = (): Error => new Error('a record has a change that does not fit the state')
 
-/** Each change of a member may take as long as that is large. So a short patch must not change one again and again. */
+/**
+ * Changing a member may take time in proportion to its size. So a short hostile patch must not change one member again and again.
+ */
 function hasRepeats(patch: Patch): boolean {
   if (patch.length <= 4) return false
   const keys: unknown[] = []
@@ -122,7 +124,10 @@ interface Span<Items> {
   readonly to: number
 }
 
-/** No item is used twice: it would be in two places of the state, and a few records could make gigabytes. */
+/**
+ * Throws if ranges overlap. An item that is used twice would be in two places of the state, and a few records could make
+ * gigabytes.
+ */
 function spansOf<Items extends { readonly length: number }>(
   old: Items,
   pieces: readonly unknown[],
@@ -134,8 +139,9 @@ function spansOf<Items extends { readonly length: number }>(
     const piece = pieces[at]
     if (isInserted(piece)) spans.push({ items: piece as Items, from: 0, to: (piece as Items).length })
     else {
-      kept.push({ items: old, from: piece as number, to: pieces[++at] as number })
-      spans.push(kept.at(-1)!)
+      const span = { items: old, from: piece as number, to: pieces[++at] as number }
+      kept.push(span)
+      spans.push(span)
     }
   }
   let end = 0
@@ -152,7 +158,7 @@ function patchedText(text: string, pieces: readonly unknown[]): string {
   return spans.reduce((whole, { items, from, to }) => whole + items.slice(from, to), '')
 }
 
-/** In place if nothing moves. Otherwise a replay would copy megabytes for each record that has changed one number. */
+/** Works in place if no item moves. Otherwise a replay would copy megabytes for each record that has changed one number. */
 function patchedBinary(old: Binary, pieces: readonly unknown[], owned?: WeakSet<object>): Binary {
   const spans = spansOf(old, pieces, isBinary)
   let isInPlace = owned === undefined || owned.has(old)
@@ -177,7 +183,7 @@ function patchedBinary(old: Binary, pieces: readonly unknown[], owned?: WeakSet<
 const FEW_PIECES = 8
 const FEW_ITEMS = 10_000
 
-/** Whether items can be the arguments of `splice`, which must fit on the stack, and have no holes. */
+/** Whether `items` can be spread into the arguments of `splice`: they must fit on the stack, and have no holes. */
 export const canSpread = (items: readonly unknown[]): boolean =>
   items.length <= FEW_ITEMS && items.findIndex((_, at) => !(at in items)) < 0
 
@@ -188,14 +194,21 @@ function patchList(list: unknown[], patch: Patch, owned?: WeakSet<object>): void
     list[index] = patched(list[index], patch[at + 1] as Patch, owned)
   }
   const spans = spansOf(list, patch[1] as readonly unknown[], Array.isArray)
-  const kept = spans.filter(({ items }) => items === list)
-  const isInOrder = kept.every(({ from }, at) => at === 0 || from >= kept[at - 1]!.to)
-  const canSplice = ({ items }: Span<unknown[]>): boolean => items === list || canSpread(items)
-  if (spans.length <= FEW_PIECES && isInOrder && spans.every(canSplice)) spliceInto(list, spans)
+  if (spans.length <= FEW_PIECES && canSplice(list, spans)) spliceInto(list, spans)
   else rebuild(list, spans)
 }
 
-/** Works from the end, so that the indexes before it stay valid. */
+/** `splice` cannot reorder the ranges of `list`, and takes what is inserted as arguments. */
+function canSplice(list: unknown[], spans: readonly Span<unknown[]>[]): boolean {
+  let end = 0
+  for (const { items, from, to } of spans) {
+    if (items === list ? from < end : !canSpread(items)) return false
+    if (items === list) end = to
+  }
+  return true
+}
+
+/** Works from the end of `list`, so that the indexes of the earlier spans stay valid. */
 function spliceInto(list: unknown[], spans: readonly Span<unknown[]>[]): void {
   let end = list.length
   let inserted: unknown[] = []

@@ -7,7 +7,6 @@
 
 import { anything, count, list } from '../shapes.ts'
 import { decodeUser, encode } from './codec.ts'
-import { holesIn } from './exact.ts'
 import { isPlain } from './patches.ts'
 import type { MakeRef } from './reference.ts'
 
@@ -29,7 +28,8 @@ type Piece =
 /** Approximate size of a piece: a few milliseconds of work if it consists of many small objects. */
 export const PIECE_BYTES = 128 * 1024
 
-const ARRAYS: Readonly<Record<string, (bytes: Uint8Array<ArrayBuffer>) => ArrayBufferView>> = {
+type MakeView = (bytes: Uint8Array<ArrayBuffer>) => ArrayBufferView
+const ARRAYS: Readonly<Record<string, MakeView>> = {
   Uint8Array: (bytes) => bytes,
   Buffer: ({ buffer }) => Buffer.from(buffer),
   Uint8ClampedArray: ({ buffer }) => new Uint8ClampedArray(buffer),
@@ -54,7 +54,7 @@ export function* encodePieces(value: unknown, pieceBytes = PIECE_BYTES): Generat
     items = []
     weight = 0
   }
-  // One loop for all children: a generator for each would take as long as encoding it.
+  // One loop for all children: making a generator for each child would take as long as encoding the child.
   function* visit(children: Iterable<unknown>): Generator<Uint8Array, void> {
     for (const item of children) {
       const bytes = weigh(item, pieceBytes)
@@ -88,18 +88,21 @@ function* chunks(view: ArrayBufferView, pieceBytes: number): Generator<Uint8Arra
 /** Rebuilds a value from its pieces, which must arrive in order. */
 export class Builder {
   readonly #makeRef: MakeRef | undefined
-  #most: number
+  #bytesLeft: number
   readonly #open: Container[] = []
-  #bytes: { readonly type: string; readonly bytes: Uint8Array<ArrayBuffer>; at: number } | undefined
+  #bytes: { readonly view: MakeView; readonly bytes: Uint8Array<ArrayBuffer>; at: number } | undefined
   #value: { readonly value: unknown } | undefined
 
-  /** `most`: the number of bytes that all pieces together have. Typed arrays name their sizes themselves, whose sum must not exceed this. */
+  /**
+   * `most`: the size of all pieces together. A piece names the size of a typed array, so without a limit it could claim
+   * gigabytes.
+   */
   constructor(makeRef: MakeRef | undefined, most = Number.POSITIVE_INFINITY) {
     this.#makeRef = makeRef
-    this.#most = most
+    this.#bytesLeft = most
   }
 
-  /** Throws if the bytes are no such piece. */
+  /** Throws if `bytes` are not a result of {@link encodePieces}. */
   add(bytes: Uint8Array): void {
     const piece = decodeUser(bytes, this.#makeRef) as Piece
     if (piece[0] === ITEMS) for (const item of list(anything)(piece[1])) this.#put(item)
@@ -109,10 +112,11 @@ export class Builder {
       this.#open.push(opened)
     } else if (piece[0] === CLOSE) this.#open.pop()
     else if (piece[0] === BYTES) {
-      if (!Object.hasOwn(ARRAYS, piece[1])) throw new Error(`there is no typed array ${piece[1]}`)
-      if (count(piece[2]) > this.#most) throw new Error(`a typed array of ${piece[2]} bytes in fewer`)
-      this.#most -= piece[2]
-      this.#bytes = { type: piece[1], bytes: new Uint8Array(piece[2]), at: 0 }
+      const view = Object.hasOwn(ARRAYS, piece[1]) ? ARRAYS[piece[1]] : undefined
+      if (view === undefined) throw new Error(`there is no typed array ${piece[1]}`)
+      if (count(piece[2]) > this.#bytesLeft) throw new Error(`a typed array of ${piece[2]} bytes in fewer`)
+      this.#bytesLeft -= piece[2]
+      this.#bytes = { view, bytes: new Uint8Array(piece[2]), at: 0 }
       this.#chunk(new Uint8Array()) // an empty array is complete at once
     } else this.#chunk(piece[1])
   }
@@ -123,17 +127,18 @@ export class Builder {
 
   /** Throws if pieces are missing. */
   get value(): unknown {
-    if (!this.isComplete) throw new Error('a value of which pieces are missing')
-    return this.#value!.value
+    if (this.#value === undefined || !this.isComplete) throw new Error('a value of which pieces are missing')
+    return this.#value.value
   }
 
   #chunk(chunk: Uint8Array): void {
-    const into = this.#bytes!
+    const into = this.#bytes
+    if (into === undefined) throw new TypeError('a chunk that belongs to no typed array')
     into.bytes.set(chunk, into.at)
     into.at += chunk.length
     if (into.at < into.bytes.length) return
     this.#bytes = undefined
-    this.#put(ARRAYS[into.type]!(into.bytes))
+    this.#put(into.view(into.bytes))
   }
 
   #put(value: unknown): void {
@@ -191,8 +196,9 @@ const isDivisible = (value: unknown): value is object =>
     value instanceof Set ||
     isPlain(value))
 
-/** Counting the holes of a long list takes a hundred times as long as this search. */
-const hasHoles = (list: readonly unknown[]): boolean => list.includes(undefined) && holesIn(list) > 0
+/** `includes` comes first, because counting the keys of a long list takes a hundred times as long. */
+const hasHoles = (list: readonly unknown[]): boolean =>
+  list.includes(undefined) && Object.keys(list).length < list.length
 
 function kindOf(value: object): Kind {
   if (Array.isArray(value)) return 'array'

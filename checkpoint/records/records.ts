@@ -7,6 +7,7 @@
 // entries, in one block or in consecutive ones. A record counts only if all its parts are there, so a journal that is
 // cut in the middle of a record ends before it.
 
+import { must } from '../../mesh/invariant.ts'
 import type { ActorKey, CallerId, Tally } from '../mesh-types.ts'
 import {
   bytes,
@@ -42,19 +43,22 @@ const PREFIX_BYTES = 5
 /** Small enough for other records to pass between the parts of a large snapshot, large enough that there are few parts. */
 export const PART_BYTES = 1024 * 1024
 
+/** Reads an item of a tuple that is missing at the end, or null before a later item. */
+const maybe = <Value>(read: Reader<Value>) => optional(nullable(read))
+
 /** A `handOver` is a snapshot after which the actor writes nothing more in this epoch. */
 export type RecordKind = 'snapshot' | 'delta' | 'handOver'
 
 /** The `wakeAt` of an actor that stays passivated until it is called. */
 export const NEVER = Number.MAX_SAFE_INTEGER
 
-/** A time of the wall clock as a header can hold it. */
+/** Rounds and clamps a wall-clock time to the whole numbers that a header accepts as `wakeAt`. */
 export const wakeTimeOf = (dueAt: number): number => Math.min(NEVER, Math.max(0, Math.ceil(dueAt)))
 
 /**
- * Why a name with records has no actor. `provisional`: no call has succeeded yet. `deleting`: it delivers its last sends.
- * `deleted`: the record is a tombstone, which has only the answers for repeats. `stopping` and `stopped`: the same, but the
- * name stays taken. `discarding` and `discarded`: like `deleting` and `deleted`, but it was only provisional.
+ * Why a name with records has no actor. `provisional`: no call has succeeded yet. `deleting`: the actor delivers its last sends.
+ * `deleted`: the record is a tombstone, which has only the answers for repeated calls. `stopping` and `stopped`: like those two,
+ * but the name stays taken. `discarding` and `discarded`: like `deleting` and `deleted`, for an actor that was only provisional.
  */
 export type Absence = (typeof ABSENCES)[number]
 export const ABSENCES = [
@@ -69,48 +73,53 @@ export const ABSENCES = [
 export const absence = oneOf<Absence>(...ABSENCES)
 
 type Tagged = Pick<Tags, 'absence' | 'endedAt'> | undefined
-/** A tombstone that does not keep the name. */
+/** Whether the record is a tombstone that leaves the name free for a new actor. */
 export const isFreed = (of: Tagged): boolean => of?.absence === 'deleted' || of?.absence === 'discarded'
 export const isTombstone = (of: Tagged): boolean => isFreed(of) || of?.absence === 'stopped'
 export const isEnding = (of: Tagged): boolean =>
   of?.absence === 'discarding' || of?.absence === 'deleting' || of?.absence === 'stopping'
-/** The name is that of a stopped actor. It stays so while a new one is provisional, because that creation may fail. */
+/** Whether a stopped actor keeps the name. That holds while a successor is provisional, because its creation may still fail. */
 export const isKept = (of: Tagged): boolean =>
   of?.absence === 'provisional' || of?.absence === 'discarding'
     ? of.endedAt !== undefined
     : of?.absence === 'stopping' || of?.absence === 'stopped'
-/** Whether lists show the name: it has an actor, or a stopped one. */
+/** Whether lists show the name: it belongs to a living actor, or to a stopped actor. */
 export const isTaken = (of: Tagged): boolean => of !== undefined && (of.absence === undefined || isKept(of))
 
-/** A block of the journal with that ordinal. */
+/** Where a record is: the ordinal of its journal, and the number of its block. */
 export type Place = readonly [ordinal: number, block: number]
-/** Before all records. */
+/** A place before all records. */
 export const BEGINNING: Place = [0, 0]
 
-/** A record in the journal with that ordinal. Unlike a journal's key, the ordinal outlasts the restore of a backup. */
+/**
+ * The record on which a delta builds. Its journal is named by the ordinal, which outlasts the restore of a backup, unlike the
+ * key.
+ */
 export type Base = readonly [ordinal: number, epoch: number, sequence: number]
 export const base = tuple<Base>(count, count, count)
 
-/** Whether a link of a chain begins here (links.ts). */
+/** Whether the entry begins a link of a chain (links.ts): it is the first part of a snapshot, or of a delta with a base. */
 export const beginsLink = ({ kind, part, tags }: Pick<BlockEntry, 'kind' | 'part' | 'tags'>): boolean =>
   part === 0 && (kind !== 'delta' || tags?.base !== undefined)
 
-/** What an inventory needs to know of a record. It is in the header, so that replicas need not decode the body. */
+/** What an inventory needs to know of a record. Tags are in the block's header, so that replicas need not decode the body. */
 export interface Tags {
   /** The actor has nothing to do before this time of the wall clock, unless it is called. */
   readonly wakeAt?: number | undefined
   /** The actor is passivated, and work waits in a section of its task queue, perhaps without a due time (sections.ts). */
   readonly hasWaitingWork?: boolean | undefined
-  /** The actor has just been created or deleted. */
+  /** The shard's totals of created and deleted actors, if this actor has just been created or deleted. */
   readonly tally?: Tally | undefined
   readonly absence?: Absence | undefined
-  /** Of a tombstone: when the actor ended, in wall-clock milliseconds. A provisional actor has that of a kept name. */
+  /** In a tombstone: when the actor ended, in wall-clock milliseconds. A provisional actor on a kept name repeats that time. */
   readonly endedAt?: number | undefined
-  /** Its restarts are used up. */
+  /** The actor has used up its restarts, and waits for an operator. */
   readonly isHalted?: boolean | undefined
-  /** The actor's state, or that it has none, is the same as there [copies-are-no-changes]. */
+  /**
+   * Where the actor's state, or its absence, last changed. A feed can skip a record that only repeats it [copies-are-no-changes].
+   */
   readonly changedAt?: Place | undefined
-  /** Of a delta that does not follow the record before it in its journal: the record on which it builds. */
+  /** The record on which a delta builds, if that is not the actor's previous record in the same journal. */
   readonly base?: Base | undefined
 }
 
@@ -118,7 +127,7 @@ export interface RecordHead {
   readonly actor: ActorKey
   readonly incarnation: number
   readonly epoch: number
-  /** +1 with every record of an actor, through all journals and epochs. */
+  /** Grows by 1 with every record of an actor, through all journals and epochs. */
   readonly sequence: number
   readonly kind: RecordKind
 }
@@ -130,17 +139,19 @@ export type ActorIdentity = Pick<RecordHead, 'actor' | 'incarnation'>
 export interface SnapshotBody {
   readonly state: Uint8Array
   readonly calls: CallTableData
-  /** Undefined if it was never used. */
+  /** Undefined if the actor has never had a task. */
   readonly taskQueue: TaskQueueData | undefined
   /** Answers of calls that changed nothing; only in the record of a passivated actor. */
   readonly unrecorded: CallTableData | undefined
   /** Version of the class that the state, and the deltas to it, belong to. 0 if the class has none. */
   readonly version: number
-  /** The top-level fields whose initial values the state has been given. If it lacks one of them, a method has deleted it. */
+  /**
+   * The fields whose initial values the state has been given. If the state lacks such a field, a method has deleted the field.
+   */
   readonly fields?: readonly string[] | undefined
-  /** Idempotency keys and sessions, if it has any. */
+  /** The actor's idempotency keys and sessions, if there are any. */
   readonly keys?: KeyTableData | undefined
-  /** The encoded arguments of its constructor, if it has any. */
+  /** The encoded arguments of the actor's constructor, if there are any. */
   readonly init?: Uint8Array | undefined
 }
 
@@ -149,22 +160,22 @@ export interface DeltaBody {
   readonly patches: Uint8Array
   readonly calls: readonly SettledCall[]
   readonly taskQueue: readonly TaskQueueChange[]
-  /** If the call has a key or a session. */
+  /** The entry for the key table, if the call has an idempotency key or a session. */
   readonly key?: SettledKey | undefined
-  /** The deltas between its base and itself, oldest first. None of them restates others. */
+  /** The deltas between this delta's base and this delta, oldest first (links.ts). None of them has `restated` itself. */
   readonly restated?: readonly Restated[] | undefined
   /** Replaces {@link SnapshotBody.unrecorded}. */
   readonly unrecorded?: CallTableData | undefined
-  /** It stands for a record of the kind `handOver`. */
+  /** This delta is written instead of a record of the kind `handOver`, to spare a large state. */
   readonly isHandOver?: boolean | undefined
   /** Replaces {@link SnapshotBody.fields}. */
   readonly fields?: readonly string[] | undefined
 }
 
-/** An earlier delta: its number, and its body. */
-export type Restated = readonly [sequence: number, text: Uint8Array]
+/** An earlier delta that a later delta repeats (links.ts). */
+export type Restated = readonly [sequence: number, body: Uint8Array]
 
-/** The note of a record that was written for the log or for the next owner, and is not of that kind itself. */
+/** The note of a delta or folded change that stands for a record of `kind`. A history then shows that kind, and not a call. */
 export const upkeepNote = (kind: RecordKind): string => `#${kind} `
 
 /** A change that has no record of its own, because a snapshot contains it. The caller is null if there was no call. */
@@ -177,7 +188,7 @@ export type Note = string | readonly FoldedChange[]
 export interface EncodedRecord {
   readonly head: RecordHead
   readonly body: Uint8Array
-  /** Replaces the body if the record was made in parts. */
+  /** Replaces `body` if the record was encoded in parts, as a large snapshot is. */
   readonly parts?: readonly Uint8Array[]
   readonly note?: Note | undefined
   readonly tags?: Tags | undefined
@@ -187,49 +198,41 @@ export interface EncodedRecord {
 export interface BlockEntry extends RecordHead {
   readonly part: number
   readonly parts: number
-  /** Position of its bytes in the block. */
+  /** Where the entry's bytes begin in the block. */
   readonly offset: number
   readonly length: number
-  /** Only on the first part. */
+  /** Only the first part of a record has the note. */
   readonly note: Note | undefined
   readonly tags: Tags | undefined
-  /** The stamp of its block (mesh/registry/stamps.ts); 0: unknown. */
+  /** The stamp of the block (mesh/registry/stamps.ts); 0: unknown. */
   readonly at: number
 }
 
+/** A {@link BlockEntry} as the header stores it. `kind` is an index into `KINDS`. */
 type HeaderLine = [
-  ActorKey,
-  number,
-  number,
-  number,
-  number,
-  number,
-  number,
-  number,
-  (Note | null)?,
-  (number | null)?,
-  (Tally | null)?,
-  (boolean | null)?,
-  (Absence | null)?,
-  (number | null)?,
-  (boolean | null)?,
-  (Place | null)?,
-  (Base | null)?,
+  actor: ActorKey,
+  incarnation: number,
+  epoch: number,
+  sequence: number,
+  kind: number,
+  part: number,
+  parts: number,
+  length: number,
+  note?: Note | null,
+  wakeAt?: number | null,
+  tally?: Tally | null,
+  hasWaitingWork?: boolean | null,
+  absence?: Absence | null,
+  endedAt?: number | null,
+  isHalted?: boolean | null,
+  changedAt?: Place | null,
+  base?: Base | null,
 ]
 const KINDS: readonly RecordKind[] = ['snapshot', 'delta', 'handOver']
 
-// Most actors do not have the last fields, which are left out then.
-
-export function encodeSnapshot({
-  state,
-  calls,
-  taskQueue,
-  unrecorded,
-  version,
-  fields,
-  keys,
-  init,
-}: SnapshotBody): Uint8Array {
+/** Trailing fields without a value are left out: most actors have none of them. */
+export function encodeSnapshot(snapshot: SnapshotBody): Uint8Array {
+  const { state, calls, taskQueue, unrecorded, version, fields, keys, init } = snapshot
   const rest = [
     taskQueue ?? null,
     unrecorded ?? null,
@@ -244,26 +247,26 @@ export function encodeSnapshot({
 
 /** What a snapshot has besides its state. */
 export type Besides = [
-  CallTableData,
-  (TaskQueueData | null)?,
-  (CallTableData | null)?,
-  (number | null)?,
-  (readonly string[] | null)?,
-  (KeyTableData | null)?,
-  (Uint8Array | null)?,
+  calls: CallTableData,
+  taskQueue?: TaskQueueData | null,
+  unrecorded?: CallTableData | null,
+  version?: number | null,
+  fields?: readonly string[] | null,
+  keys?: KeyTableData | null,
+  init?: Uint8Array | null,
 ]
 export const BESIDES = [
   callTableData,
-  optional(nullable(taskQueueData)),
-  optional(nullable(callTableData)),
-  optional(nullable(number)),
-  optional(nullable(list(text()))),
-  optional(nullable(keyTableData)),
-  optional(nullable(bytes)),
+  maybe(taskQueueData),
+  maybe(callTableData),
+  maybe(number),
+  maybe(list(text())),
+  maybe(keyTableData),
+  maybe(bytes),
 ]
 const snapshotFields = tuple<[Uint8Array, ...Besides]>(bytes, ...BESIDES)
 
-/** Throws on other bytes. */
+/** Throws if `bytes` are not a snapshot's body. */
 export function decodeSnapshot(bytes: Uint8Array): SnapshotBody {
   const [state, ...besides] = snapshotFields(decode(bytes))
   return snapshotOf(state, besides)
@@ -304,16 +307,16 @@ export function encodeDelta(delta: DeltaBody): Uint8Array {
 }
 
 type CallLine = [
-  SettledCall['caller'],
-  number,
-  string,
-  number,
-  number,
-  Uint8Array,
-  (FirstSend | null)?,
-  NumberRange?,
+  caller: CallerId,
+  n: number,
+  path: string,
+  own: number,
+  all: number,
+  result: Uint8Array,
+  retryOf?: FirstSend | null,
+  confirmed?: NumberRange,
 ]
-/** A null result stands for the result of the delta's call. */
+/** The fields of a {@link SettledKey}. A null result stands for the result of the delta's call, which is not stored twice. */
 type KeyLine = [string, number, number, string, number, Uint8Array | null, boolean]
 
 function keyLineOf(key: SettledKey, call: SettledCall | undefined): KeyLine {
@@ -321,40 +324,28 @@ function keyLineOf(key: SettledKey, call: SettledCall | undefined): KeyLine {
   return [name, n, floor, digest, until, result === call?.result ? null : result, isError]
 }
 
-const deltaFields = tuple<
-  [
-    Uint8Array,
-    CallLine[],
-    (readonly TaskQueueChange[])?,
-    (KeyLine | null)?,
-    (readonly Restated[])?,
-    (CallTableData | null)?,
-    boolean?,
-    (readonly string[] | null)?,
-  ]
->(
+type DeltaLine = [
+  patches: Uint8Array,
+  calls: CallLine[],
+  taskQueue?: readonly TaskQueueChange[],
+  key?: KeyLine | null,
+  restated?: readonly Restated[],
+  unrecorded?: CallTableData | null,
+  isHandOver?: boolean,
+  fields?: readonly string[] | null,
+]
+const deltaFields = tuple<DeltaLine>(
   bytes,
-  list(
-    tuple(
-      text(),
-      number,
-      text(),
-      number,
-      number,
-      bytes,
-      optional(nullable(firstSend)),
-      optional(numberRange),
-    ),
-  ),
+  list(tuple(text(), number, text(), number, number, bytes, maybe(firstSend), optional(numberRange))),
   optional(list(taskQueueChange)),
-  optional(nullable(tuple(text(), number, number, text(), number, nullable(bytes), flag))),
+  maybe(tuple(text(), number, number, text(), number, nullable(bytes), flag)),
   optional(list(tuple(count, bytes))),
-  optional(nullable(callTableData)),
+  maybe(callTableData),
   optional(flag),
-  optional(nullable(list(text()))),
+  maybe(list(text())),
 )
 
-/** Throws on other bytes. */
+/** Throws if `body` is not a delta's body. */
 export function decodeDelta(body: Uint8Array): DeltaBody {
   const [patches, lines, taskQueue = [], keyLine, restated, unrecorded, isHandOver, fields] = deltaFields(
     decode(body),
@@ -380,20 +371,19 @@ export function decodeDelta(body: Uint8Array): DeltaBody {
 }
 
 /** One part of a record, as a block contains it. */
-export interface RecordPart extends RecordHead {
+export interface RecordPart extends RecordHead, Pick<EncodedRecord, 'note' | 'tags'> {
   readonly part: number
   readonly parts: number
   readonly bytes: Uint8Array
-  readonly note?: Note | undefined
-  readonly tags?: Tags | undefined
 }
 
+/** Splits a record into parts of at most `partBytes`, unless it was encoded in parts. */
 export function cut(
   { head, body, parts, note, tags }: EncodedRecord,
   partBytes = PART_BYTES,
 ): readonly RecordPart[] {
   const all = parts ?? slices(body, partBytes)
-  // Field by field: it is made for every call, and spreading takes several times as long.
+  // Field by field: a part is made for every call, and spreading `head` takes several times as long.
   const { actor, incarnation, epoch, sequence, kind } = head
   return all.map((bytes, part) => ({
     actor,
@@ -418,29 +408,12 @@ const slices = (body: Uint8Array, bytes: number): readonly Uint8Array[] =>
 
 function lineOf(record: RecordPart): HeaderLine {
   const { actor, incarnation, epoch, sequence, kind, part, parts, bytes, note, tags } = record
-  const line: HeaderLine = [
-    actor,
-    incarnation,
-    epoch,
-    sequence,
-    KINDS.indexOf(kind),
-    part,
-    parts,
-    bytes.length,
-  ]
+  const kindNumber = KINDS.indexOf(kind)
+  const line: HeaderLine = [actor, incarnation, epoch, sequence, kindNumber, part, parts, bytes.length]
   if (tags !== undefined) {
     const { wakeAt = null, tally = null, hasWaitingWork = null, absence = null, endedAt = null } = tags
-    line.push(
-      note ?? null,
-      wakeAt,
-      tally,
-      hasWaitingWork,
-      absence,
-      endedAt,
-      tags.isHalted ?? null,
-      tags.changedAt ?? null,
-      tags.base ?? null,
-    )
+    const { isHalted = null, changedAt = null, base = null } = tags
+    line.push(note ?? null, wakeAt, tally, hasWaitingWork, absence, endedAt, isHalted, changedAt, base)
     while (line.at(-1) === null) line.pop()
   } else if (note !== undefined) line.push(note)
   return line
@@ -461,12 +434,12 @@ export function encodeBlock(parts: readonly RecordPart[], at = 0): Uint8Array {
   return block
 }
 
-/** A block of this version that contradicts itself, or one of another version. */
+/** Thrown for a block that contradicts itself, or has another format. */
 export class UnreadableBlock extends Error {
   override name = 'UnreadableBlock'
 }
 
-/** A block with only these records of another. */
+/** A copy of `block` with only the entries `own`, of which there must be at least one. */
 export function blockOf(block: Uint8Array, own: readonly BlockEntry[]): Uint8Array {
   const parts = own.map(
     ({ offset, length, at: _at, ...head }): RecordPart => ({
@@ -474,7 +447,7 @@ export function blockOf(block: Uint8Array, own: readonly BlockEntry[]): Uint8Arr
       bytes: block.subarray(offset, offset + length),
     }),
   )
-  return encodeBlock(parts, own[0]!.at)
+  return encodeBlock(parts, must(own[0], 'a record to keep').at)
 }
 
 const folded = list(tuple(number, text(), nullable(text())))
@@ -490,14 +463,14 @@ const headerLines = list(
     count,
     count,
     count,
-    optional(nullable(note)),
-    optional(nullable(count)),
-    optional(nullable(tuple(count, count, count))),
-    optional(nullable(flag)),
-    optional(nullable(absence)),
-    optional(nullable(count)),
-    optional(nullable(flag)),
-    optional(nullable(tuple(count, count))),
+    maybe(note),
+    maybe(count),
+    maybe(tuple(count, count, count)),
+    maybe(flag),
+    maybe(absence),
+    maybe(count),
+    maybe(flag),
+    maybe(tuple(count, count)),
     optional(base),
   ),
 )
@@ -512,14 +485,14 @@ function decodeHeader(header: Uint8Array): readonly [at: number, readonly Header
   }
 }
 
-/** The bytes of the header of a block, unchecked. None if the block is of another format. */
+/** The bytes of a block's header, unchecked. Empty if the block has another format. */
 export function headerIn(block: Uint8Array): Uint8Array {
   if (block.length < PREFIX_BYTES || block[0] !== VERSION) return block.subarray(0, 0)
   const length = new DataView(block.buffer, block.byteOffset, block.byteLength).getUint32(1)
   return block.subarray(PREFIX_BYTES, PREFIX_BYTES + length)
 }
 
-/** Undefined if its header cannot be read. */
+/** The stamp of a block. Undefined if the header cannot be read. */
 export function stampOf(block: Uint8Array): number | undefined {
   return tryRead(() => timed(decode(headerIn(block)))[0], block)
 }
@@ -561,7 +534,7 @@ export function readHeader(block: Uint8Array): readonly BlockEntry[] {
       incarnation,
       epoch,
       sequence,
-      kind: KINDS[kind]!,
+      kind: must(KINDS[kind], 'the kind that `headerLines` has checked'),
       part,
       parts,
       offset,

@@ -3,7 +3,10 @@
 
 import { isBytes } from '../realms.ts'
 
-/** The actor that is meant, and the encoded arguments of its constructor, in case the first call comes through this reference. */
+/**
+ * The actor that a reference means. `init`: the encoded arguments of its constructor, in case a call through the reference
+ * creates it.
+ */
 export interface Referent {
   readonly type: string
   readonly name: string
@@ -32,7 +35,7 @@ export class Reference {
 /** Text that is equal for all references to one actor, whatever their options and their constructor's arguments. */
 export const actorOf = ({ [REFERENT]: { type, name } }: Reference): string => `${type}/${name}`
 
-/** What is written after the tag of a reference. */
+/** What the codec writes after `REFERENCE_TAG`. */
 export function contentOf(reference: Reference): readonly unknown[] {
   const { type, name, init } = reference[REFERENT]
   return init.length === 0 ? [type, name] : [type, name, init]

@@ -1,6 +1,7 @@
 // Rebuilds an actor from blocks: the last complete snapshot and the deltas after it. The result equals the live actor's
 // state after the last of these records, value for value, because a live actor applies its own decoded patches too.
 
+import { must } from '../../mesh/invariant.ts'
 import { CallTable } from './call-table.ts'
 import { Chain } from './chain.ts'
 import { decodePatch, decodeUser, NO_PATCH } from './codec.ts'
@@ -24,47 +25,51 @@ import type { MakeRef } from './reference.ts'
 import { atOnce, type Sliced } from './slices.ts'
 import { TaskQueue } from './task-queue.ts'
 
-/** A state, with what a class needs to know to use it. */
+/** A state, with what a class needs to know to use the state. */
 export interface StoredState {
   readonly state: object
   /** Version of the class that the state belongs to. */
   readonly version: number
-  /** JSON pointers to the fields whose initial values it has been given. A mark before one says that its class lacks it. */
+  /**
+   * JSON pointers to the fields whose initial values the state got. A prefix marks a field that the last class did not declare.
+   */
   readonly fields: readonly string[]
 }
 
 /** All that a release can change when it converts a state. */
 export interface Stored extends StoredState {
-  /** The encoded arguments of its constructor, if it has any. */
+  /** The encoded arguments of the actor's constructor, if there are any. */
   readonly init?: Uint8Array | undefined
 }
 
 export interface Replayed extends Stored, Pick<Tags, 'absence' | 'endedAt' | 'changedAt'> {
   readonly calls: CallTable
   readonly taskQueue: TaskQueue
-  /** Undefined if it has no idempotency keys or sessions. */
+  /** Undefined if the actor has no idempotency keys or sessions. */
   readonly keys?: KeyTable | undefined
   /** Answers of calls that changed nothing, if a record has them. */
   readonly unrecorded?: CallTable
   /** Sequence of the last record. */
   readonly sequence: number
   readonly kind: RecordKind
-  /** That of the last record; see {@link Tags.wakeAt}. */
+  /** The {@link Tags.wakeAt} of the last record. */
   readonly wakeAt?: number | undefined
   /** The last record is known to hold a call's change, so the actor had started [proven-start-skips-check]. */
   readonly endsWithCall: boolean
   /** Approximate size of the encoded state. */
   readonly bytes: number
-  /** The weight of the records that were read. */
+  /** The weight of the records that were read, which decides when the next snapshot is due. */
   readonly chain: Chain
 }
 
-/** Applies the prepared change of an actor that was replayed, and writes nothing. `actor` must not be used afterwards. */
+/**
+ * A replayed actor as it is once its prepared change commits. Writes nothing, but changes `actor`, which must not be used again.
+ */
 export function asCommitted<Actor extends Pick<Replayed, 'state' | 'taskQueue' | 'absence'>>(
   actor: Actor,
   makeRef: MakeRef,
 ): Actor {
-  const { patches, tasks } = actor.taskQueue.prepared!
+  const { patches, tasks } = must(actor.taskQueue.prepared, 'the prepared change')
   const patch = patches && decodePatch(patches, makeRef)
   for (const task of tasks) actor.taskQueue.apply(task)
   const end = tasks.find(([kind]) => kind === 'deleted')
@@ -75,7 +80,7 @@ export function asCommitted<Actor extends Pick<Replayed, 'state' | 'taskQueue' |
   }
 }
 
-/** The work of a small delta, expressed in bytes of a large one. */
+/** Applying a delta, however small, takes about as long as this many bytes of a large patch. */
 const DELTA_WORK = 1024
 
 interface Whole {
@@ -84,8 +89,8 @@ interface Whole {
 }
 
 /**
- * The state as of the last record of that epoch, or the last up to `upTo`. Undefined if the blocks have none, or lack its
- * snapshot or a base. Takes the links oldest first, and the blocks of each in order.
+ * The actor after its last record in the epoch of `life`, or the last record up to the sequence `upTo`. Undefined if `blocks`
+ * have no such record, or lack its snapshot or a base. `blocks` has the links oldest first, and the blocks of each link in order.
  */
 export const replay = (
   life: ActorEpoch,
@@ -94,7 +99,7 @@ export const replay = (
   upTo?: number,
 ): Replayed | undefined => atOnce(replaying(life, blocks, makeRef, upTo))
 
-/** The same in slices of work. */
+/** {@link replay} in slices of work. */
 export function* replaying(
   life: ActorEpoch,
   blocks: readonly Uint8Array[],
@@ -141,7 +146,7 @@ export function* replaying(
         keys ??= new KeyTable()
         keys.settle(delta.key, sequence)
       }
-      for (const change of delta.taskQueue) taskQueue.apply(change) // [task-queue-replays]: the live actor has made the same steps
+      for (const change of delta.taskQueue) taskQueue.apply(change) // The live actor took the same steps [task-queue-replays].
       unrecorded = delta.unrecorded ?? unrecorded
       kind = delta.isHandOver ? 'handOver' : 'delta'
       endsWithCall = delta.calls.length > 0
@@ -168,8 +173,8 @@ export function* replaying(
 }
 
 /**
- * The deltas after record `after` up to `upTo`, to be restated, and the tags of the last one. Takes the blocks of their links
- * like {@link replay}. Throws if one is missing.
+ * The deltas after the sequence `after` up to `upTo`, to be restated, and the tags of the last delta. `blocks` has their links,
+ * as for {@link replay}. Throws if a delta is missing.
  */
 export function* restating(
   life: ActorEpoch,
@@ -179,7 +184,8 @@ export function* restating(
   const records = chainIn(yield* wholeRecords(life, blocks), life.epoch, upTo).filter(
     ({ entry }) => entry.sequence > after,
   )
-  if (records[0]?.entry.tags?.base?.[2] !== after || records.at(-1)!.entry.sequence !== upTo)
+  const last = records.at(-1)?.entry
+  if (records[0]?.entry.tags?.base?.[2] !== after || last?.sequence !== upTo)
     throw new Error(`the records of ${life.actor} from ${after} to ${upTo} are not where they were written`)
   const deltas: Restated[] = []
   for (const [n, record] of records.entries()) {
@@ -187,10 +193,10 @@ export function* restating(
     const text = joined(record.parts)
     const { restated, ...own } = decodeDelta(text)
     for (const each of restated ?? []) deltas.push(each)
-    // Otherwise each compaction would leave one more empty delta.
+    // Leave out empty deltas. Otherwise each compaction would add one more to those that are restated.
     if (!isEmpty(own)) deltas.push([record.entry.sequence, restated ? encodeDelta(own) : text])
   }
-  return { deltas, tags: records.at(-1)!.entry.tags }
+  return { deltas, tags: last.tags }
 }
 
 const isEmpty = ({ patches, calls, taskQueue, key, unrecorded, fields }: DeltaBody): boolean =>
@@ -198,21 +204,21 @@ const isEmpty = ({ patches, calls, taskQueue, key, unrecorded, fields }: DeltaBo
   !(key ?? unrecorded ?? fields) &&
   Buffer.compare(patches, NO_PATCH) === 0
 
-/** The deltas that a record restates, and then its own. */
+/** The deltas that a record restates, and then the record's own delta. */
 function* unfolded(
   { sequence }: BlockEntry,
   text: Uint8Array,
 ): Iterable<readonly [sequence: number, delta: DeltaBody, bytes: number]> {
   const own = decodeDelta(text)
   let bytes = text.length
-  for (const [earlier, its] of own.restated ?? []) {
-    bytes -= its.length
-    yield [earlier, decodeDelta(its), its.length]
+  for (const [earlier, body] of own.restated ?? []) {
+    bytes -= body.length
+    yield [earlier, decodeDelta(body), body.length]
   }
   yield [sequence, own, bytes]
 }
 
-/** Goes back from the last wanted record to its snapshot, or as far as the records reach. Returns them oldest first. */
+/** Goes back from the last wanted record to its snapshot, or as far as `records` reach. Returns that chain, oldest first. */
 function chainIn(records: readonly Whole[], lastEpoch: number, upTo: number): readonly Whole[] {
   const chain: Whole[] = []
   for (const record of records.toReversed()) {
@@ -229,7 +235,7 @@ function chainIn(records: readonly Whole[], lastEpoch: number, upTo: number): re
   return chain.reverse()
 }
 
-/** The snapshot stands for the delta of a call. */
+/** Whether a snapshot was written instead of the delta of a call: its last folded change has its own sequence, and a caller. */
 function isWrittenForCall({ sequence, note }: BlockEntry): boolean {
   const change = typeof note === 'string' ? undefined : note?.at(-1)
   return change?.[0] === sequence && change[2] !== null
@@ -241,7 +247,7 @@ function decodeSmall(body: Uint8Array, makeRef: MakeRef | undefined): LargeSnaps
 }
 
 const joined = (parts: readonly Uint8Array[]): Uint8Array =>
-  parts.length === 1 ? parts[0]! : Buffer.concat(parts)
+  (parts.length === 1 && parts[0]) || Buffer.concat(parts)
 
 /** Decoding the headers of this many blocks takes a millisecond, or some tens if they are crowded. */
 const HEADERS_PER_SLICE = 256
@@ -259,9 +265,7 @@ function* wholeRecords(life: ActorEpoch, blocks: readonly Uint8Array[]): Sliced<
       previous = entry
       parts.push(block.subarray(entry.offset, entry.offset + entry.length))
       // The blocks may begin in the middle of a record that is older than the snapshot, and stays incomplete.
-      if (entry.part === entry.parts - 1 && parts.length === entry.parts) {
-        whole.push({ entry, parts })
-      }
+      if (entry.part === entry.parts - 1 && parts.length === entry.parts) whole.push({ entry, parts })
     }
   }
   return whole

@@ -8,8 +8,8 @@
 //   mean, for example when the actor is due, throws. So a reader without the module neither loses nor misreads a section.
 
 /**
- * `effect` tells the kernel what it cannot read from `change`. `visible`: the actor's methods can see the change, so watches run
- * again. `cancels`: it is visible too, and removes work, so it is allowed while a disk is full.
+ * `effect` tells the kernel what it cannot read from `change`. `visible`: the actor's methods can see the change, so earlier
+ * reads are out of date. `cancels`: the change is visible too, and removes work, so it is allowed while a disk is full.
  */
 export type SectionChange = readonly [
   'section',
@@ -18,7 +18,9 @@ export type SectionChange = readonly [
   effect?: 'visible' | 'cancels',
 ]
 
-/** What a module stores for one actor. It may depend only on its changes [task-queue-replays]. */
+/**
+ * What a module stores for one actor. A section may depend only on its changes, or a replay would differ [task-queue-replays].
+ */
 export interface Section {
   /**
    * Returns the highest task number in the change, or 0 [task-numbers-increase]. The change may come from a damaged record: if it
@@ -27,16 +29,18 @@ export interface Section {
   apply(change: unknown): number
   /** The changes that rebuild this section from an empty one. */
   snapshot(): readonly unknown[]
-  /** When its work has to wake the actor, in wall-clock milliseconds. Infinity: it waits without an end. Undefined: nothing waits. */
+  /**
+   * When the section's work has to wake the actor, in wall-clock milliseconds. Infinity: no due time. Undefined: no work waits.
+   */
   readonly dueAt: number | undefined
-  /** The task numbers under which its work may still make calls. They hold down the actor's low-water marks. */
+  /** The task numbers under which the section's work may still make calls. They hold down the actor's low-water marks. */
   readonly openNumbers: Iterable<number>
-  /** The number of its entries, and the bytes of their contents, for the weight of the actor. 0 entries: it has no work. */
+  /** `size` counts the section's entries, and `bytes` their contents, for the actor's weight. With size 0, there is no work. */
   readonly size: number
   readonly bytes: number
 }
 
-/** A module lists these in `Module.sections`. */
+/** A module lists its section types in `Module.sections`. */
 export interface SectionType<Own extends Section = Section> {
   /** Stored with each change. */
   readonly name: string
@@ -59,7 +63,7 @@ export class Sections {
     this.#types = types
   }
 
-  /** Undefined if that section was never changed. Throws if one of its changes has a wrong shape. */
+  /** Undefined if the section was never changed. Throws if one of its changes has a wrong shape. */
   get<Own extends Section>(type: SectionType<Own>): Own | undefined {
     if (this.#unread?.some(([, name]) => name === type.name)) {
       const section = type.empty()
@@ -70,7 +74,7 @@ export class Sections {
     return this.#read?.get(type.name) as Own | undefined
   }
 
-  /** Reads all sections, now and from now on, as a host needs to. Throws if one is damaged, or is not among `types`. */
+  /** Reads all sections, and later changes as they come, as a host needs to. Throws for a section that is damaged or unknown. */
   readAll(types: readonly SectionType[]): void {
     this.#types = types
     if (this.#unread === undefined) return
@@ -83,7 +87,7 @@ export class Sections {
     const section = this.#read?.get(name) ?? this.#types.find((type) => type.name === name)?.empty()
     if (section === undefined) {
       this.#unread ??= []
-      this.#unread.push(change) // [unread-section-is-kept]
+      this.#unread.push(change) // A snapshot writes the change again [unread-section-is-kept].
     } else {
       this.#applyTo(section, own)
       this.#add(name, section)
@@ -102,7 +106,7 @@ export class Sections {
     const times = all === NONE ? NONE : all.flatMap(({ dueAt }) => dueAt ?? NONE)
     return times.length === 0 ? undefined : Math.min(...times)
   }
-  /** A copy, which later changes leave as it is. */
+  /** The open task numbers of all sections, as a copy that later changes do not affect. */
   get openNumbers(): readonly number[] {
     const all = this.#all
     return all === NONE ? NONE : all.flatMap(({ openNumbers }) => [...openNumbers])
@@ -119,7 +123,7 @@ export class Sections {
     return this.#read === undefined ? NONE : [...this.#read.values()]
   }
 
-  /** [unread-section-is-kept] */
+  /** A sum that left out an unread section would be wrong: the actor could sleep through its work [unread-section-is-kept]. */
   #checkAllRead(): void {
     const name = this.#unread?.[0]?.[1]
     if (name !== undefined)

@@ -10,17 +10,17 @@
 import { count, object, oneOf, optional, text } from '../shapes.ts'
 
 export interface Seed {
-  /** A hash. Empty in a call of an app, whose call ID stands for it: most never need one. */
+  /** A hash. Empty in a call of an app: most such calls never need a seed, and the others derive it from their call ID. */
   readonly id: string
   /** When the work was asked for or due, in wall-clock milliseconds. */
   readonly at: number
-  /** How many earlier attempts have thrown. After each, the calls of the work are new ones. */
+  /** How many earlier attempts have thrown. After a throw, the work's nested calls count as new calls, and not as repeats. */
   readonly throws?: number | undefined
   /** For a call with an idempotency key: a hash that all its repeats share. */
   readonly key?: string | undefined
 }
 
-/** In characters. A seed is stored, so no reader of calls may accept one that the reader of records refuses. */
+/** In characters. A seed is stored, so the reader of calls must not accept a longer ID than the reader of records does. */
 export const MAX_SEED_ID = 64
 
 export const seed = object<Seed>({
@@ -30,7 +30,7 @@ export const seed = object<Seed>({
   key: optional(text(MAX_SEED_ID)),
 })
 
-/** A restore has brought the work back, whose further calls may have run before. `long ago`: their keys may have expired. */
+/** A restore has brought the work back, so its further calls may have run before. `long ago`: their keys may have expired. */
 export type Restored = 'lately' | 'long ago'
 export const restored = optional(oneOf<Restored>('lately', 'long ago'))
 

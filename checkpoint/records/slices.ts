@@ -2,8 +2,18 @@
 
 export type Sliced<Result> = Generator<undefined, Result>
 
-/** Awaited before work on that many records and bytes. It decides whether other work comes first. */
+/** Await this before working on `records` records and `bytes` bytes. It lets other work run first if that is due. */
 export type Throttle = (records: number, bytes?: number) => Promise<unknown> | undefined
+
+/** How snapshots of large states are made. */
+export interface Slicing {
+  /** States of about this size and more are encoded in slices… */
+  readonly largeBytes: number
+  /** …of about this many bytes each. */
+  readonly sliceBytes: number
+  /** Lets other work run between two slices. */
+  readonly pause: () => Promise<void>
+}
 
 /** Runs all slices without a pause. */
 export function atOnce<Result>(work: Sliced<Result>): Result {

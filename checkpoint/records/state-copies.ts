@@ -8,6 +8,7 @@
 // A new copy owns nothing, so its first change of a large Map copies the Map. Reads beside writes would pay that again
 // and again. So a copy that is free again catches up with the changes that it has missed, and becomes the newest.
 
+import { invariant } from '../../mesh/invariant.ts'
 import type { Chain } from './chain.ts'
 import { decodePatch } from './codec.ts'
 import { type Patch, patched } from './patches.ts'
@@ -16,10 +17,10 @@ import type { MakeRef } from './reference.ts'
 /** Applying a small patch takes about as long as copying containers of a state with this many bytes. */
 const PATCH_WORK_BYTES = 1000
 
-/** The state after some record. The next record mutates it, unless it is held. */
+/** The state after some record. The next record changes `state` in place, unless the copy is held. */
 export interface StateCopy {
   readonly state: object
-  /** Keeps `state` as it is, until a {@link letGo} for each hold. */
+  /** Keeps `state` as it is, until {@link letGo} was called once for each `hold`. */
   hold(): StateCopy
   letGo(): void
 }
@@ -27,9 +28,9 @@ export interface StateCopy {
 class Copy implements StateCopy {
   state: object
   holders = 0
-  /** Undefined: it owns everything, because it is the only copy. */
+  /** The containers that this copy may change in place. Undefined: all of them, because there is no other copy. */
   owned: WeakSet<object> | undefined
-  /** Undefined if catching up would cost more than a new copy. */
+  /** The patches since this copy was the newest. Undefined if catching up would cost more than a new copy. */
   missed: Patch[] | undefined
   missedBytes = 0
 
@@ -47,6 +48,7 @@ class Copy implements StateCopy {
   }
 
   apply(patch: Patch): void {
+    invariant(this.holders <= 0, '[held-copy-is-immutable]')
     this.state = patched(this.state, patch, this.owned) as object
   }
 }
@@ -55,7 +57,7 @@ export class StateCopies {
   #newest: Copy
   /** Older copies that are held, or can catch up. Undefined if there are none: a host has many idle actors. */
   #older: Copy[] | undefined
-  /** The state shares containers with the one given to {@link borrowing}. */
+  /** The state shares containers with the state that was given to {@link borrowing}, so it never owns all of them. */
   #isBorrowed = false
 
   /** Takes ownership of `state`. */
@@ -63,7 +65,7 @@ export class StateCopies {
     this.#newest = new Copy(state)
   }
 
-  /** Changes of the result leave `state` as it is. */
+  /** Begins with `state`, but never changes it: patches copy the containers that they change. */
   static borrowing(state: object): StateCopies {
     const copies = new StateCopies(state)
     copies.#newest.owned = new WeakSet()
@@ -80,7 +82,7 @@ export class StateCopies {
     const patch = decodePatch(bytes, makeRef)
     if (patch === undefined) return
     chain?.willPatch(this.#newest.state, patch, bytes.length)
-    if (this.#newest.holders > 0) this.#succeed(this.#takeFree() ?? this.#share(this.#newest.state)) // [held-copy-is-immutable]
+    if (this.#newest.holders > 0) this.#makeNewest(this.#takeFree() ?? this.#share(this.#newest.state))
     this.#newest.apply(patch)
     if (this.#older === undefined) return
     for (const copy of this.#older) {
@@ -100,13 +102,13 @@ export class StateCopies {
     if (!this.#isBorrowed) this.#newest.owned = undefined
   }
 
-  /** Continues with another state, which may have parts of the newest. */
+  /** Continues with another state, which may share containers with the newest copy. */
   replace(state: object): void {
-    this.#succeed(this.#share(state))
+    this.#makeNewest(this.#share(state))
     for (const copy of this.#older ?? []) copy.missed = undefined
   }
 
-  /** [copy-on-write] */
+  /** A new copy that shares containers with the newest copy. From now on, neither owns any of those [copy-on-write]. */
   #share(state: object): Copy {
     const copy = new Copy(state)
     copy.owned = new WeakSet()
@@ -114,14 +116,16 @@ export class StateCopies {
     return copy
   }
 
+  /** Takes an older copy that nobody holds, and brings it up to date. */
   #takeFree(): Copy | undefined {
-    const at = this.#older?.findLastIndex(({ holders, missed }) => holders === 0 && missed !== undefined)
-    const [free] = at === undefined || at < 0 ? [] : this.#older!.splice(at, 1)
-    for (const patch of free?.missed ?? []) free?.apply(patch)
+    const free = this.#older?.findLast(({ holders, missed }) => holders === 0 && missed !== undefined)
+    if (free?.missed === undefined) return undefined
+    this.#older?.splice(this.#older.indexOf(free), 1)
+    for (const patch of free.missed) free.apply(patch)
     return free
   }
 
-  #succeed(next: Copy): void {
+  #makeNewest(next: Copy): void {
     this.#newest.missed = []
     this.#newest.missedBytes = 0
     this.#older ??= []

@@ -38,25 +38,27 @@ import { afterThrow, MAX_SEED_ID, type Seed, seed } from './seed.ts'
 /** The caller's tracing context, as HTTP headers. */
 type Trace = Readonly<Record<string, string>>
 
-/** The original issuer of a call, if that is not the actor with this task queue. */
+/** Who first made a call, if that is not the actor with this task queue. A dead letter and its retry carry the origin. */
 export interface Origin {
-  /** Left out: the app. */
+  /** The actor that made the call. Left out if the app did. */
   readonly from?: ActorKey | undefined
-  /** The ID of the alarm, if it was one. */
+  /** The ID of the alarm, if the call was an alarm. */
   readonly alarm?: string | undefined
-  /** The ID and the key of the workflow, if it was one. */
+  /** The ID and the key of the workflow, if the failed work was a workflow. */
   readonly workflow?: readonly [id: string, key: string] | undefined
-  /** The name and the calendar of the declared job, if it is a run of one. */
+  /** The name and the calendar of the declared job, if the call is a run of such a job. */
   readonly job?: readonly [name: string, cron: string, timeZone: string] | undefined
-  /** Somebody has asked for that run, so it also begins in a paused mesh. */
+  /** Somebody has asked for this run of `job`, so the run also begins in a paused mesh. */
   readonly isRequested?: boolean | undefined
-  /** Its name, if it was a call that its actor could not finish. */
+  /** The name of the call, if its actor had begun it and could not finish it. */
   readonly call?: string | undefined
-  /** The key of that call. */
+  /** The idempotency key of the call that `call` names. */
   readonly key?: CallKey | undefined
-  /** The ID of its last run, if that was interrupted. The calls of the next run follow from it, too (ADR 0051). */
+  /**
+   * The call ID of the last run, if that run was interrupted. The next run derives its nested calls from the same ID (ADR 0051).
+   */
   readonly resumes?: CallId | undefined
-  /** If it was a send of an actor. */
+  /** The first sender and its task number, if the call was a send of an actor. */
   readonly send?: FirstSend | undefined
 }
 
@@ -70,7 +72,7 @@ interface SendExtras {
   /** The time of the next attempt, in wall-clock milliseconds. */
   readonly retryAt?: number | undefined
   readonly origin?: Origin | undefined
-  /** That of the target's class for which the arguments are meant. Left out if they are right for every version. */
+  /** The version of the target's class for which the arguments are meant. Left out if they are right for every version. */
   readonly version?: number | undefined
 }
 
@@ -79,27 +81,27 @@ interface AlarmExtras {
   readonly trace?: Trace | undefined
   /** The scheduled time before any retry, from which an interval continues. */
   readonly plannedAt?: number | undefined
-  /** The ID of its seed. Left out if that follows from the alarm's ID and time, as for each run of an interval. */
+  /** The ID of the alarm's seed. Left out if it follows from the alarm's ID and time, as for each run of an interval. */
   readonly seedId?: string | undefined
-  /** How many of its failures were throws. */
+  /** How many of the alarm's `failures` were throws, and not interruptions. */
   readonly throws?: number | undefined
-  /** It waits for a retry with the same calls, and so keeps its number. */
+  /** The alarm was interrupted. It keeps its number, so that the nested calls of its retry count as repeats. */
   readonly isPaused?: boolean | undefined
-  /** That of the class for which the arguments are meant. Left out if there are none. */
+  /** The version of the class for which the arguments are meant. Left out if there are no arguments. */
   readonly version?: number | undefined
 }
 
-/** Of an alarm in a snapshot, unless they are 0. */
+/** What a snapshot adds to an alarm's extras. A field that is 0 is left out. */
 type AlarmRuns = Partial<Pick<AlarmEntry, 'n' | 'failures'>>
 
-/** Milliseconds between two runs, or the times of a calendar. 0: it runs once. */
+/** Milliseconds between two runs, or the times of a calendar. 0: the alarm runs once. */
 export type Rhythm = number | readonly [cron: string, timeZone: string]
 
 /** A call to another actor, made once the record that contains it is acknowledged. */
 export interface SendEntry extends SendExtras {
   readonly n: number
   readonly target: ActorKey
-  /** The only incarnation of the target that may get it. 0: any. */
+  /** The only incarnation of the target that may get the call. 0: any. */
   readonly incarnation: number
   readonly method: string
   /** Encoded. */
@@ -117,69 +119,69 @@ export interface AlarmEntry extends AlarmExtras {
   readonly method: string
   /** Encoded. */
   readonly args: Uint8Array
-  /** 0 until it begins [alarm-numbered-at-start], and again after each attempt that threw. */
+  /** The task number. 0 until the alarm begins [alarm-numbered-at-start], and again after each attempt that threw. */
   readonly n: number
-  /** How often it has run and thrown. */
+  /** How many attempts have thrown or were interrupted. */
   readonly failures: number
 }
 
-/** The last checkpoint of a call, from which its next run goes on. */
+/** The last checkpoint of a call, from which the call's next run goes on. */
 export interface Progress {
   /** How many checkpoints the call has taken. */
   readonly count: number
-  /** In wall-clock milliseconds. */
+  /** When the checkpoint was taken, in wall-clock milliseconds. */
   readonly at: number
-  /** The number of the calls that it makes after the checkpoint. 0 after a throw of a send or an alarm, whose retry takes a new one. */
+  /** The task number of the nested calls after the checkpoint. 0 after a send or an alarm threw: its retry takes a new number. */
   readonly n: number
-  /** Replaces the ID of its seed. */
+  /** Replaces the ID of the call's seed after the checkpoint. */
   readonly seedId: string
-  /** The ID under which its caller waits. */
+  /** The call ID under which the caller waits for the answer. */
   readonly call: CallId
-  /** In wall-clock milliseconds, if its caller has set a time-out. */
+  /** In wall-clock milliseconds. Left out if the caller has set no time-out. */
   readonly deadline?: number | undefined
-  /** It is a send of the app. */
+  /** The call is a send of the app, so nobody needs its result. */
   readonly dropsResult?: true | undefined
-  /** In the run of an alarm: what becomes of that alarm when the method returns. */
+  /** If the call is the run of an alarm: the change of that alarm that is committed when the method returns. */
   readonly ofAlarm?: TaskQueueChange | undefined
   /** A restore has replaced the state of the checkpoint, so the next run fails at once. */
   readonly isReplaced?: true | undefined
 }
 
 /**
- * A call that has not ended, and has taken a checkpoint. Or one with a key, or below a step, that has begun to call others.
- * Until a checkpoint, those calls have its number.
+ * A call that is stored until it ends. It has taken a checkpoint; or it has an idempotency key or was made by a workflow's step,
+ * and has begun to call others. Until the first checkpoint, its nested calls have the task number `n`.
  */
 export interface CallEntry {
   readonly id: string
   readonly n: number
   readonly key: CallKey | undefined
-  /** Its own ID, if it is nested. */
+  /** The call's own ID, if it is a nested call. */
   readonly by: CallId | undefined
   readonly ofStep: true | undefined
   readonly seed: Seed
   readonly method: string
   /** Encoded. */
   readonly args: Uint8Array
-  /** That of the class for which the arguments are meant. */
+  /** The version of the class for which the arguments are meant. */
   readonly version: number | undefined
-  /** When it expires, in wall-clock milliseconds. */
+  /** When the entry expires, in wall-clock milliseconds. */
   readonly until: number
   /** The call runs again only if its caller retries it. */
   readonly isInterrupted: boolean
   readonly progress: Progress | undefined
 }
 
-/** The number of the calls that the next run of that call makes, which has to stay open. 0 if there is none. */
+/** The task number under which the next run of `call` makes nested calls. That number has to stay open. 0 if there is none. */
 export const openNumberOf = (call: CallEntry | undefined): number => call?.progress?.n ?? call?.n ?? 0
 
-/** The change for which the actor has voted in a transaction. Nothing else changes its state until that is resolved. */
+/** The change for which the actor has voted in a transaction. Nothing else changes the state until the vote is resolved. */
 export interface PreparedEntry {
   readonly attempt: string
-  /** The actor whose log has the decision, if there is one. */
+  /** The actor whose log has the decision to commit, if the transaction commits. */
   readonly primary: ActorKey
   readonly patches?: Uint8Array | undefined
   readonly tasks: readonly TaskQueueChange[]
-  /** For the history. */
+  /** The label that the history shows for the change. */
   readonly method: string
   /** The rows that the change moves, if any, as the module that keeps those rows has encoded them. */
   readonly moves?: Uint8Array | undefined
@@ -187,24 +189,26 @@ export interface PreparedEntry {
 
 /** A transaction that this actor has committed, and that its other participants may not have applied yet. */
 export interface Decision {
-  /** That of its record. */
+  /** The sequence of the record with the decision. */
   readonly sequence: number
   readonly attempt: string
   readonly participants: readonly ActorKey[]
-  /** The hybrid clock at the decision. All participants get it, so that a cut has the transaction at all or at none of them. */
+  /**
+   * The hybrid clock at the decision. All participants get this stamp, so a cut has the transaction at all of them or at none.
+   */
   readonly stamp: number
 }
 
 /** An actor's supervision state. */
 export interface Health {
-  /** Failed starts, kills and crashes of its host in a row. */
+  /** How many failed starts, kills and crashes of the host the actor has had in a row. */
   readonly failures: number
   /** Why the actor is halted until an operator restarts it; empty if it is not. */
   readonly haltedBy: string
   readonly kills: number
-  /** Its shard's number of crashes when the last of them was counted here. */
+  /** The shard's number of crashes when the last crash was counted in `failures`, so that no crash is counted twice. */
   readonly countedCrashes: number
-  /** Set by the record of the changes that its first `onActivate` has made. */
+  /** The actor's first `onActivate` has ended. Set in the record with the changes of that hook. */
   readonly isSetUp?: boolean | undefined
 }
 
@@ -219,29 +223,29 @@ const health = object<Health>({
 
 export type TaskQueueChange =
   | readonly ['health', health: Health]
-  /** Adds a send, and replaces any other with its number. */
+  /** Adds a send, and replaces an earlier send with the same number. */
   | readonly ['send', ...entry: SendLine]
-  /** The send's method threw, and will be tried again at that time. */
+  /** The send's method threw, and will be tried again at the time `at`. */
   | readonly ['threw', n: number, at: number, wasInterrupted?: boolean]
   /** The send was answered. */
   | readonly ['answered', n: number]
-  /** Sets an alarm, and replaces any other with its ID. `drawn`: the number from which the ID was made, else 0. */
+  /** Sets an alarm, and replaces an alarm with the same ID. `idNumber`: the task number from which the ID was made, else 0. */
   | readonly ['set', ...entry: SetLine]
   | readonly ['begun', id: string, n: number]
-  /** The alarm's method threw, and will be tried again at that time. */
+  /** The alarm's method threw, and will be tried again at the time `at`. */
   | readonly ['failed', id: string, at: number, wasInterrupted?: boolean]
   /** The alarm has run, or was cancelled. */
   | readonly ['gone', id: string]
-  /** Adds a call, and replaces any other with its ID, whose progress it keeps. Only a snapshot has the last two items. */
+  /** Adds a call. It replaces a call with the same ID, but keeps that call's progress. Only a snapshot has the last two items. */
   | readonly ['entered', ...entry: CallLine]
   | readonly ['checkpoint', id: string, until: number, progress: Progress]
   | readonly ['interrupted', id: string]
   | readonly ['ended', id: string]
   | readonly ['prepared', entry: PreparedEntry]
-  /** Removes the prepared entry. If it was committed, its changes are in the same record. */
+  /** Removes the prepared entry. If the transaction has committed, the entry's changes are in the same record. */
   | readonly ['resolved']
   | readonly ['decided', sequence: number, attempt: string, participants: readonly ActorKey[], stamp: number]
-  /** Removes a decision. */
+  /** Removes a decision that all participants have applied. */
   | readonly ['delivered', sequence: number]
   /** The actor ends with this record. */
   | readonly ['deleted', keepsName?: boolean]
@@ -276,7 +280,7 @@ type SetLine = readonly [
   every: Rhythm,
   method: string,
   args: Uint8Array,
-  drawn: number,
+  idNumber: number,
   extras?: AlarmExtras & AlarmRuns,
 ]
 
@@ -284,7 +288,7 @@ type SetLine = readonly [
 export type TaskQueueData = readonly [last: number, changes: readonly TaskQueueChange[]]
 
 const name = text()
-/** Not only finite ones: a sum of very long intervals may be infinite. */
+/** Accepts infinite times too: a sum of very long intervals may be infinite. */
 const time = where<number>((value) => typeof value === 'number', 'a time')
 const trueIfSet = optional(oneOf(true))
 const trace = optional(record(name, name))
@@ -364,7 +368,7 @@ const CHANGES: { readonly [Kind in TaskQueueChange[0]]: Reader<TaskQueueChange> 
   health: tuple(name, health),
   section: tuple(name, name, anything, optional(oneOf('visible', 'cancels'))),
 }
-/** A module adds no kind: its changes are those of its section. */
+/** A module adds no kind: it stores its changes under `section`. */
 export const CHANGE_KINDS = Object.keys(CHANGES)
 const anyChange = tuple<TaskQueueChange>(oneOf(...CHANGE_KINDS))
 export const taskQueueChange: Reader<TaskQueueChange> = (value) => CHANGES[anyChange(value)[0]](value)
@@ -390,13 +394,13 @@ export class TaskQueue {
   // Allocated lazily: most actors have no tasks.
   #sends: Map<number, SendEntry> | undefined
   #alarms: Map<string, AlarmEntry> | undefined
-  #first: AlarmEntry | undefined
+  #firstAlarm: AlarmEntry | undefined
   #alarmList: readonly AlarmEntry[] | undefined
   #calls: Map<string, CallEntry> | undefined
   #decisions = NO_DECISIONS
   #prepared: PreparedEntry | undefined
 
-  /** Other sections than `sections` stay unread [unread-section-is-kept]. */
+  /** `sections`: the types that are read at once. Changes of other sections stay unread [unread-section-is-kept]. */
   constructor(sections = NO_SECTIONS) {
     this.sections = new Sections(sections)
   }
@@ -404,11 +408,11 @@ export class TaskQueue {
   static from(data: TaskQueueData | undefined): TaskQueue {
     const taskQueue = new TaskQueue()
     for (const change of data?.[1] ?? []) taskQueue.apply(change)
-    taskQueue.#raise(data?.[0] ?? 0)
+    taskQueue.#raiseLast(data?.[0] ?? 0)
     return taskQueue
   }
 
-  /** Undefined if it was never used. */
+  /** Undefined if the actor has never had a task. */
   toData(): TaskQueueData | undefined {
     const changes: TaskQueueChange[] = [...this.sections.snapshot()]
     for (const send of this.sends()) changes.push(['send', ...sendLine(send)])
@@ -427,7 +431,7 @@ export class TaskQueue {
     return this.last > 0 || changes.length > 0 ? [this.last, changes] : undefined
   }
 
-  /** The highest number given so far. */
+  /** The highest task number given so far. */
   get last(): number {
     return Math.max(this.#last, this.sections.last)
   }
@@ -458,7 +462,7 @@ export class TaskQueue {
   get size(): number {
     return this.sendCount + this.alarmCount + this.sections.size
   }
-  /** Size of their arguments, results and errors. */
+  /** The size of the arguments, results and errors in sends, alarms and sections. */
   get bytes(): number {
     return this.#sendBytes + this.#alarmBytes + this.sections.bytes
   }
@@ -472,7 +476,7 @@ export class TaskQueue {
   sends(): Iterable<SendEntry> {
     return this.#sends?.values() ?? []
   }
-  /** A snapshot of the alarms, which later changes do not affect. */
+  /** A copy of the list of alarms, which later changes do not affect. */
   get alarmList(): readonly AlarmEntry[] {
     this.#alarmList ??= this.#alarms && [...this.#alarms.values()]
     return this.#alarmList ?? []
@@ -496,17 +500,18 @@ export class TaskQueue {
 
   /** The alarm that is due first. */
   first(): AlarmEntry | undefined {
-    // Each record asks, and an actor may have thousands.
-    if (this.#first !== undefined && this.alarm(this.#first.id) === this.#first) return this.#first
-    this.#first = undefined
+    // Cached, because each record needs `dueAt`, and an actor may have thousands of alarms.
+    if (this.#firstAlarm !== undefined && this.alarm(this.#firstAlarm.id) === this.#firstAlarm)
+      return this.#firstAlarm
+    this.#firstAlarm = undefined
     for (const alarm of this.alarms())
-      if (this.#first === undefined || alarm.at < this.#first.at) this.#first = alarm
-    return this.#first
+      if (this.#firstAlarm === undefined || alarm.at < this.#firstAlarm.at) this.#firstAlarm = alarm
+    return this.#firstAlarm
   }
 
   /**
-   * The time of its first alarm, retry or end of a wait, in wall-clock milliseconds. Infinity if it has none
-   * [due-time-from-tasks]. Sends are due at 0.
+   * When the first alarm or the work of a section is due, in wall-clock milliseconds; Infinity if nothing is
+   * [due-time-from-tasks]. While there are sends, this is 0.
    */
   get dueAt(): number {
     if (this.sendCount > 0) return 0
@@ -521,7 +526,7 @@ export class TaskQueue {
         this.#sends ??= new Map()
         this.#sends.set(n, { n, target, incarnation, method, args: kept(args), init: kept(init), ...extras })
         this.#sendBytes += args.length + init.length
-        this.#raise(n)
+        this.#raiseLast(n)
         break
       }
       case 'threw': {
@@ -534,21 +539,21 @@ export class TaskQueue {
       case 'answered':
         return this.#dropSend(change[1])
       case 'set': {
-        const [, id, at, every, method, args, drawn, extras] = change
-        this.#dropAlarm(id) // the newest comes last
-        this.#alarm({ id, at, every, method, args: kept(args), n: 0, failures: 0, ...extras })
-        this.#raise(drawn)
+        const [, id, at, every, method, args, idNumber, extras] = change
+        this.#dropAlarm(id) // Deleting first moves the alarm to the end of the Map's order.
+        this.#putAlarm({ id, at, every, method, args: kept(args), n: 0, failures: 0, ...extras })
+        this.#raiseLast(idNumber)
         break
       }
       case 'begun': {
         const [, id, n] = change
-        this.#change(id, (alarm) => ({ ...alarm, n, ...(alarm.isPaused && { isPaused: false }) }))
-        this.#raise(n)
+        this.#changeAlarm(id, (alarm) => ({ ...alarm, n, ...(alarm.isPaused && { isPaused: false }) }))
+        this.#raiseLast(n)
         break
       }
       case 'failed': {
         const [, id, at, wasInterrupted] = change
-        this.#change(id, (alarm) => ({
+        this.#changeAlarm(id, (alarm) => ({
           ...alarm,
           at,
           plannedAt: alarm.plannedAt ?? alarm.at,
@@ -564,18 +569,18 @@ export class TaskQueue {
         const [progress = this.call(id)?.progress, isInterrupted = false] = ofSnapshot
         const call = { id, n, key, method, args: kept(args), until, seed, by, ofStep, version }
         this.#calls ??= new Map()
-        this.#calls.delete(id) // the newest comes last
+        this.#calls.delete(id) // Deleting first moves the call to the end of the Map's order.
         this.#calls.set(id, { ...call, progress, isInterrupted })
-        this.#raise(n)
+        this.#raiseLast(n)
         break
       }
       case 'checkpoint': {
         const [, id, until, progress] = change
         const entry = this.call(id)
-        // Only a retry goes on from a checkpoint without a number, and that brings the arguments.
+        // Drop the arguments if the checkpoint has no number: only a retry goes on from there, and a retry brings them again.
         const args = progress.n === 0 && { args: new Uint8Array() }
         if (entry) this.#calls?.set(id, { ...entry, ...args, until, progress })
-        this.#raise(progress.n)
+        this.#raiseLast(progress.n)
         break
       }
       case 'interrupted': {
@@ -624,20 +629,20 @@ export class TaskQueue {
     this.#alarmList = undefined
   }
 
-  #alarm(alarm: AlarmEntry): void {
+  #putAlarm(alarm: AlarmEntry): void {
     this.#alarmBytes += alarm.args.length - (this.alarm(alarm.id)?.args.length ?? 0)
     this.#alarms ??= new Map()
     this.#alarms.set(alarm.id, alarm)
-    if (this.#first !== undefined && alarm.at < this.#first.at) this.#first = alarm
+    if (this.#firstAlarm !== undefined && alarm.at < this.#firstAlarm.at) this.#firstAlarm = alarm
     this.#alarmList = undefined
   }
 
-  #change(id: string, changed: (alarm: AlarmEntry) => AlarmEntry): void {
+  #changeAlarm(id: string, changed: (alarm: AlarmEntry) => AlarmEntry): void {
     const alarm = this.alarm(id)
-    if (alarm !== undefined) this.#alarm(changed(alarm))
+    if (alarm !== undefined) this.#putAlarm(changed(alarm))
   }
 
-  #raise(n: number): void {
+  #raiseLast(n: number): void {
     this.#last = Math.max(this.#last, n)
   }
 }

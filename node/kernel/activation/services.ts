@@ -1,8 +1,9 @@
 // Everything that the actors of one boot share.
 
-import type { OnChange, Slicing } from '../../../checkpoint/records/actor-log.ts'
+import type { OnChange } from '../../../checkpoint/records/actor-log.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { SectionType } from '../../../checkpoint/records/sections.ts'
+import type { Slicing } from '../../../checkpoint/records/slices.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { RuntimeLimits } from '../../limits/runtime-limits.ts'

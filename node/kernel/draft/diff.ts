@@ -4,11 +4,10 @@
 
 import { types } from 'node:util'
 import { asBuffer } from '../../../checkpoint/cbor-reader.ts'
-import { COLLIDING } from '../../../checkpoint/collisions.ts'
+import { COLLIDING, wouldCrowd } from '../../../checkpoint/collisions.ts'
 import { classHere, typeOf } from '../../../checkpoint/realms.ts'
 import { isIndex, isOrdinary } from '../../../checkpoint/records/checked.ts'
 import { checkUser, encode, memberPath, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
-import { wouldCrowd } from '../../../checkpoint/records/crowding.ts'
 import {
   type Binary,
   type Collection,

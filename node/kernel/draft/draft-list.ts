@@ -1,9 +1,8 @@
 // The part of a draft for a list. It is a piece table, as in text editors: ranges of the stored list, and between them
 // the items that the call has inserted. So `push`, `shift` and `splice` cost the same in a list of any length.
 
-import { isIndex } from '../../../checkpoint/records/checked.ts'
+import { isIndex, MAX_HOLES } from '../../../checkpoint/records/checked.ts'
 import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
-import { MAX_HOLES } from '../../../checkpoint/records/exact.ts'
 import { canSpread, type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import { actorOf, Reference } from '../../../checkpoint/records/reference.ts'
 import { difference, isObject, listPatch } from './diff.ts'

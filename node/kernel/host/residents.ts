@@ -176,8 +176,8 @@ export class Residents {
     if (!activation?.log.isLoaded)
       return passive && { key, shard, activation, last: passive, journal: passive.journal, written: passive }
     const { now: last, found } = activation.log
-    const newest = last?.position === undefined ? found : undefined
-    const journal = last?.position?.journal ?? (newest ?? last?.written)?.journal
+    const newest = last?.acknowledgedIn === undefined ? found : undefined
+    const journal = last?.acknowledgedIn ?? (newest ?? last?.written)?.journal
     return { key, shard, activation, last, journal, newest, written: last?.written }
   }
 

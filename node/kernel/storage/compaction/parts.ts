@@ -1,8 +1,9 @@
 // What compaction needs of its host. A name has one writer [one-activation], so compaction finds out what to copy, and
 // either asks the activation to do it, or locks a name that has none.
 
-import type { ActorLog, Slicing } from '../../../../checkpoint/records/actor-log.ts'
+import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import type { Link } from '../../../../checkpoint/records/links.ts'
+import type { Slicing } from '../../../../checkpoint/records/slices.ts'
 import type { ActorKey, BootId, LogKey } from '../../../../mesh/ids.ts'
 import type { Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'

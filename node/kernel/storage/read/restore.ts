@@ -5,12 +5,12 @@
 // - [broken-chain-needs-loss] Records whose base is gone are passed over only if the shard has had an accepted loss. Then
 //   the actor has its newest complete state. Otherwise it is unreadable, and never silently older.
 
-import type { Slicing } from '../../../../checkpoint/records/actor-log.ts'
 import type { Trace } from '../../../../checkpoint/records/journal-inventory.ts'
 import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
 import type { ActorIdentity } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
 import { type Replayed, replaying, restating } from '../../../../checkpoint/records/replay.ts'
+import type { Slicing } from '../../../../checkpoint/records/slices.ts'
 import { inSlices } from '../../../../checkpoint/records/slices.ts'
 import type { ActorKey } from '../../../../mesh/ids.ts'
 import { sameClass } from '../../../../mesh/registry/class.ts'
