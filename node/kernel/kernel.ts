@@ -8,10 +8,11 @@ import type { LogStore } from '../../checkpoint/store/port.ts'
 import { MemoryTable, type SortedTable } from '../../checkpoint/store/sorted-table.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
 import { type ActorKey, type LogKey, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
+import { invariant } from '../../mesh/invariant.ts'
 import type { ActorClass, ActorClasses, ActorContext, AnyRef, DeactivateReason, RefOf } from '../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
-import { ActorDiedError, BadInputError, MeshUnavailableError, NotFoundError } from '../api/errors.ts'
+import { MeshUnavailableError } from '../api/errors.ts'
 import type { IndexOf } from '../api/indexes.ts'
 import type { ImportedActor, ImportOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
@@ -20,8 +21,7 @@ import { outside } from '../api/running-call.ts'
 import type { Services } from '../api/services.ts'
 import type { ActorStatus } from '../api/status.ts'
 import { Fenced, type MeshHandle } from '../driver/mesh-handle.ts'
-import type { RuntimeLimits } from '../limits/runtime-limits.ts'
-import { defaultLimits } from '../limits/runtime-limits.ts'
+import { defaultLimits, type RuntimeLimits } from '../limits/runtime-limits.ts'
 import type { Clock } from '../ports/ports.ts'
 import { type RuntimeEvents, type RuntimeLogger, silent } from '../ports/runtime-events.ts'
 import { pollUntil, sleep } from '../ports/timing.ts'
@@ -29,8 +29,7 @@ import { Culprits } from './activation/culprits.ts'
 import type { Guard } from './activation/guards.ts'
 import { DeadLetters, deadLetterStoreOn } from './admin/dead-letters.ts'
 import { Directory } from './admin/directory.ts'
-import { importActor } from './admin/import.ts'
-import { adminCall } from './admin/lifecycle.ts'
+import { Lifecycle } from './admin/lifecycle.ts'
 import { CallNumbers } from './call/call-numbers.ts'
 import type { CallServices } from './call/call-services.ts'
 import { Client } from './call/client.ts'
@@ -39,9 +38,7 @@ import { Exchange } from './call/exchange.ts'
 import { UnusedShards } from './call/locate.ts'
 import { checkedOptions, type Invoke, makeRef } from './call/ref.ts'
 import { Repeats } from './call/repeats.ts'
-import { currentScope } from './call/scope.ts'
-import type { Target } from './call/target.ts'
-import { checkType, makeTarget } from './call/target.ts'
+import { checkType, makeTarget, type Target } from './call/target.ts'
 import { Waits } from './call/waits.ts'
 import type { Executor, OpenExecutor } from './execute/executor.ts'
 import { LocalExecutor, type LocalExecutorInit } from './execute/local-executor.ts'
@@ -50,7 +47,6 @@ import { type Hosting, makeHosting } from './host/hosting.ts'
 import type { KernelParts } from './host/kernel-parts.ts'
 import { MEMBER } from './messages/member-requests.ts'
 import { type Module, NOT_PROVIDED, type Provided } from './module.ts'
-import { headStart } from './storage/inventory/head-start.ts'
 import { Inventories } from './storage/inventory/inventories.ts'
 import { BlockCache } from './storage/read/block-cache.ts'
 import { JournalReader } from './storage/read/journal-reader.ts'
@@ -60,7 +56,7 @@ import type { HoldAlarm } from './task-queue/services.ts'
 import { AppTransactions, Receipt } from './transaction/app-transactions.ts'
 import { Coordinator } from './transaction/coordinator.ts'
 import { ActorTypes, type Declaration } from './type/known-types.ts'
-import { CREATE, DELETE, isBuiltIn, LOCK, RESTART, refuseReserved } from './type/reserved.ts'
+import { DELETE, isBuiltIn, RESTART, refuseReserved } from './type/reserved.ts'
 import type { TypeInfo } from './type/type-info.ts'
 
 /** The hooks of a test mesh, which moves its clock only while the test waits for the mesh. */
@@ -69,7 +65,7 @@ export interface KernelHarness {
   readonly executor: (init: LocalExecutorInit) => Executor
   /** Wraps the operations behind every reference. */
   readonly invoke: (invoke: Invoke) => Invoke
-  /** The type of a class that only other peers have. */
+  /** The type name of a class, which this peer may lack. */
   readonly nameOf: (type: ActorClass) => string | undefined
   readonly holdAlarm: HoldAlarm
   readonly onChange: OnChange | undefined
@@ -78,9 +74,9 @@ export interface KernelHarness {
 export interface KernelInit {
   readonly mesh: MeshHandle
   readonly store: LogStore
-  /** For the inventory of sleeping actors. Default: one in memory. */
+  /** Stores the inventory of sleeping actors. Default: a table in memory. */
   readonly table?: SortedTable
-  /** The share of the heap that is in use, from 0 to 1. Default: it never fills. */
+  /** The share of the heap that is in use, from 0 to 1. Default: always 0. */
   readonly heapUsed?: () => number
   readonly clock: Clock
   readonly types: ActorClasses
@@ -91,17 +87,21 @@ export interface KernelInit {
   /** Lets other work run between two slices of long work. Default: a timer of the clock. */
   readonly pause?: () => Promise<void>
   readonly harness?: KernelHarness
-  /** Makes stored and received references usable. Default: they end with this runtime. */
+  /** Makes stored and received references usable. Default: references that stop working when this kernel closes. */
   readonly makeRef?: MakeRef
-  /** Answers `status()` of references. Without it, they return undefined. */
+  /** Answers `ref.status()`. Default: always undefined. */
   readonly statusOf?: (actor: ActorKey) => ActorStatus | undefined
 }
 
+/** How long a leaving peer goes on making calls for an app that always has some open. */
+export const LAST_CALLS_MS = 1000
+
 type Patience = Pick<CallOptions, 'timeoutMs'>
 
-/** A subclass adds its modules, and then starts the kernel. */
+/** A subclass passes each of its modules to `add`, and then calls `start` (../runtime.ts). */
 export class Kernel {
   readonly parts: KernelParts
+  readonly client: Client
   /** Which actors exist. */
   readonly directory: Directory
   readonly transactions: AppTransactions
@@ -113,83 +113,51 @@ export class Kernel {
   readonly #modules: Module[] = []
   readonly #guards = new WeakMap<TypeInfo, readonly Guard[]>()
   readonly #sections: SectionType[] = []
+  readonly #init: KernelInit
   readonly #mesh: MeshHandle
   readonly #clock: Clock
   readonly #types: ActorTypes
   readonly #cycles: Cycles
-  readonly #client: Client
-  readonly #makeRef: MakeRef
   readonly #coordinator: Coordinator
-  /** The number of runs that could wait for calls. */
+  readonly #lifecycle: Lifecycle
+  /** Counts the runs of methods and hooks, so that each `Waits` gets a number of its own. */
   #runs = 0
-  readonly #statusOf: NonNullable<KernelInit['statusOf']>
-  readonly #openExecutor: OpenExecutor
-  readonly #harness: KernelHarness | undefined
   /** Made by `start`, and again whenever this peer is fenced. */
   #hosting!: Hosting
   #closed = false
   #isLeaving = false
 
-  /** `declarations`: those of the modules. A class is checked before the kernel makes any of its parts. */
+  /** `declarations` check the static members that modules understand. A bad class throws before the kernel's parts are made. */
   constructor(init: KernelInit, declarations: readonly Declaration[] = []) {
     const { mesh, store, logger = silent, events = {}, heapUsed = () => 0 } = init
-    const clock: Clock = {
-      now: () => init.clock.now(),
-      setTimer: (delayMs, callback) => init.clock.setTimer(delayMs, callback),
-      // The actors of a test mesh share a clock of their own, which is never wrong.
-      wall: () => (init.harness ? init.clock.wall() : mesh.settledWall()),
-    }
-    mesh.stamps.follow(clock.wall)
-    this.#mesh = mesh
-    this.#clock = clock
-    this.#makeRef = init.makeRef ?? ((referent) => this.#refTo(this.targetOf(referent)))
-    this.#statusOf = init.statusOf ?? (() => undefined)
+    const clock = clockOf(init)
     const limits = { ...defaultLimits, ...init.limits }
     const pause = init.pause ?? (() => sleep(clock, 0))
-    this.#harness = init.harness
+    const makeRef = init.makeRef ?? ((referent: Referent) => this.#refTo(this.targetOf(referent)))
+    const { provided } = this
+    mesh.stamps.follow(clock.wall)
+    this.#init = init
+    this.#mesh = mesh
+    this.#clock = clock
+    this.services = init.services
     this.culprits = new Culprits(mesh, clock)
-    this.#types = new ActorTypes(
-      init.types,
-      declarations,
-      [Receipt, deadLetterStoreOn({ mesh, clock })],
-      init.harness,
-    )
-    const cache = new BlockCache(limits.cacheBytes)
-    const inventories = new Inventories({
-      mesh,
-      store,
-      clock,
-      table: init.table ?? new MemoryTable(),
-      pause,
-      keep: (journal, blockNumber, block) => cache.set(journal, blockNumber, block),
-      added: () => this.#hosting.host.inventoried(),
-      failed: (err) =>
-        logger.warn({ err }, 'the inventory of sleeping actors has failed. It is made again from the logs'),
-    })
-    const reader = new JournalReader({
-      mesh,
-      store,
-      clock,
-      inventories,
-      cache,
-      records: new RecordCache(limits.recordBytes),
-    })
-    const acknowledged = (journal: LogKey): number | undefined => this.#hosting.journals.acknowledged(journal)
-    serveRestores(mesh, { store, inventories, acknowledged })
+    const builtIn = [Receipt, deadLetterStoreOn({ mesh, clock })]
+    this.#types = new ActorTypes(init.types, declarations, builtIn, init.harness)
+    const storage = this.#openStorage({ limits, pause, logger })
     const exchange = new Exchange(mesh, {
-      receive: (frame, reply) => this.#hosting.host.receive(frame, reply),
-      cancel: (frame) => this.#hosting.host.cancel(frame),
-      poll: (frame) => this.#hosting.host.poll(frame),
+      receive: (frame, reply) => this.host.receive(frame, reply),
+      cancel: (frame) => this.host.cancel(frame),
+      poll: (frame) => this.host.poll(frame),
       probe: (frame) => this.#cycles.walk(frame),
-      refuse: (frame) => this.#hosting.host.refuse(frame),
+      refuse: (frame) => this.host.refuse(frame),
     })
     this.#cycles = new Cycles({
       boot: () => mesh.boot,
-      holder: (call) => this.#coordinator.holder(call.token) ?? this.#hosting.host.holder(call),
-      refuse: (frame) => this.#hosting.host.refuse(frame),
+      holder: (call) => this.#coordinator.holder(call.token) ?? this.host.holder(call),
+      refuse: (frame) => this.host.refuse(frame),
       send: (to, frame) => exchange.notify(to, frame),
     })
-    mesh.answer(MEMBER, (name) => this.#hosting.host.member(name))
+    mesh.answer(MEMBER, (name) => this.host.member(name))
     const services: CallServices = {
       mesh,
       clock,
@@ -197,20 +165,19 @@ export class Kernel {
       unused: new UnusedShards(mesh, clock),
       numbers: new CallNumbers(mesh),
       repeats: new Repeats(clock),
-      makeRef: this.#makeRef,
+      makeRef,
       closed: () => this.#closed,
       checkOpen: () => this.#checkOpen(),
       sendFailed: (...send) => this.deadLetters.keepSend(...send),
     }
-    this.#client = new Client(services, limits)
+    this.client = new Client(services, limits)
     this.#coordinator = new Coordinator({
       ...services,
-      client: this.#client,
+      client: this.client,
       target: (key) => this.target(typeOfActor(key), nameOfActor(key)),
       waits: this.#waits,
-      validateRanges: (...read) => this.provided.ranges?.validate(...read) ?? Promise.resolve(false),
+      validateRanges: (...read) => provided.ranges?.validate(...read) ?? Promise.resolve(false),
     })
-    const { provided } = this
     this.transactions = new AppTransactions(this.#coordinator, {
       actor: this.#actor,
       call: (...call) => this.call(...call),
@@ -222,42 +189,56 @@ export class Kernel {
       createActor: (...actor) => this.create(...actor),
       deleteActor: (...actor) => this.deleteActor(...actor),
     })
-    const parts: KernelParts = {
+    this.parts = {
       ...services,
+      ...storage,
       store,
-      inventories,
-      reader,
       limits,
       pause,
       logger,
       events,
       heapUsed,
       shapes: new Shapes({
-        makeRef: this.#makeRef,
+        makeRef,
         construct: (...made) => this.#hosting.initialState(...made),
-        lostWithStart: (actor) => this.#hosting.host.lostWithStart(actor),
+        lostWithStart: (actor) => this.host.lostWithStart(actor),
         strayed: (actor, err) => logger.warn({ actor, err }, 'nobody caught an error of this actor'),
       }),
       types: this.#types,
       sections: this.#sections,
-      client: this.#client,
+      client: this.client,
       hosting: () => this.#hosting,
     }
-    this.parts = parts
-    this.directory = new Directory(parts)
-    this.deadLetters = new DeadLetters(parts)
-    this.services = init.services
-    const local = { limits: { maxBytes: limits.maxBytes, makeRef: this.#makeRef, clock } }
-    this.#openExecutor = async (wanted) => {
-      if (init.harness) return init.harness.executor({ ...wanted, ...local })
-      const { isolation } = wanted.info
-      return isolation
-        ? this.provided.openIsolated(wanted, isolation)
-        : new LocalExecutor({ ...wanted, ...local })
-    }
+    this.directory = new Directory(this.parts)
+    this.deadLetters = new DeadLetters(this.parts)
+    this.#lifecycle = new Lifecycle(this.parts, this.directory, this.deadLetters)
+  }
+
+  /** Makes the parts that find and read actors in the journals, for this peer and for others that ask. */
+  #openStorage({ limits, pause, logger }: Pick<KernelParts, 'limits' | 'pause' | 'logger'>) {
+    const { mesh, store, table = new MemoryTable() } = this.#init
+    const clock = this.#clock
+    const cache = new BlockCache(limits.cacheBytes)
+    const inventories = new Inventories({
+      mesh,
+      store,
+      clock,
+      table,
+      pause,
+      keep: (journal, blockNumber, block) => cache.set(journal, blockNumber, block),
+      added: () => this.host.inventoried(),
+      failed: (err) =>
+        logger.warn({ err }, 'the inventory of sleeping actors has failed. It is made again from the logs'),
+    })
+    const records = new RecordCache(limits.recordBytes)
+    const reader = new JournalReader({ mesh, store, clock, inventories, cache, records })
+    const acknowledged = (journal: LogKey) => this.#hosting.journals.acknowledged(journal)
+    serveRestores(mesh, { store, inventories, acknowledged })
+    return { inventories, reader }
   }
 
   protected add<Added extends Module>(module: Added): Added {
+    invariant(this.#hosting === undefined, 'all modules are added before the kernel starts')
     this.#modules.push(module)
     this.#types.add(module.actors ?? [])
     this.#sections.push(...(module.sections ?? []))
@@ -267,7 +248,7 @@ export class Kernel {
 
   protected start(): void {
     this.#hosting = this.#makeHosting()
-    this.#follow()
+    this.#followMesh()
   }
 
   /** The capabilities of the types that can run here, for the registry. */
@@ -276,10 +257,7 @@ export class Kernel {
   }
   /** Whether the app has open calls or sends that would end with this peer. */
   get hasOwnCalls(): boolean {
-    return this.#client.ofApp().some((call) => !call.isForwarded)
-  }
-  get client(): Client {
-    return this.#client
+    return this.client.ofApp().some((call) => !call.isForwarded)
   }
   /** The actors of the current boot. */
   get host(): Hosting['host'] {
@@ -301,7 +279,7 @@ export class Kernel {
   ): Promise<unknown> {
     try {
       const target: Target = { ...this.appTarget(type, name), isOfNode: true }
-      return this.#client.call(target, method, args, checkedOptions(options))
+      return this.client.call(target, method, args, checkedOptions(options))
     } catch (error) {
       return Promise.reject(error)
     }
@@ -318,43 +296,29 @@ export class Kernel {
     return this.#types.find(type)?.name ?? String(type)
   }
 
-  /** The same, but throws BadInputError for a name that no type can have. */
+  /** Like {@link nameOf}, but throws BadInputError for a name that no type can have. */
   typeName(type: string | ActorClass): string {
     const name = this.nameOf(type)
     checkType(name)
     return name
   }
 
+  // admin/lifecycle.ts has the operations on whole actors. The methods here find the target that an app means.
+
   async has(type: string | ActorClass, name: string): Promise<boolean> {
-    const target = this.appTarget(type, name)
-    if (currentScope()?.transaction === undefined) return this.directory.has(target.key)
-    try {
-      return (await this.#client.call(target, LOCK, [], {}, 'system')) as boolean
-    } catch (error) {
-      if (error instanceof NotFoundError || error instanceof ActorDiedError)
-        return error instanceof ActorDiedError
-      throw error
-    }
+    return this.#lifecycle.has(this.appTarget(type, name))
   }
 
-  /** Creates an actor, even if its name was stopped. Rejects if it exists. */
   async create(type: string | ActorClass, name: string, options: CreateOptions = {}): Promise<void> {
-    if ('options' in options)
-      throw new BadInputError(
-        'all actors of a type have the options of its class. For other ones, make a subclass with its own static options',
-      )
-    checkNames(options, { init: true }, 'options')
-    await this.#adminCall(this.appTarget(type, name, options.init ?? []), CREATE, { force: true })
+    await this.#lifecycle.create(this.appTarget(type, name, options.init ?? []), options)
   }
 
-  /** Gives an actor a new object with its state, also a halted one. */
   async restart(type: string | ActorClass, name: string, how: RestartOptions & Patience = {}): Promise<void> {
-    await this.#adminCall(this.target(type, name), RESTART, how)
+    await this.#lifecycle.adminCall(this.target(type, name), RESTART, how)
   }
 
-  /** Resolves when the actor's tombstone is durable. */
   async delete(type: string | ActorClass, name: string, how: DeleteOptions & Patience = {}): Promise<void> {
-    await this.#adminCall(this.appTarget(type, name), DELETE, how)
+    await this.#lifecycle.adminCall(this.appTarget(type, name), DELETE, how)
   }
 
   /** {@link delete} for an app, whose options are checked. */
@@ -364,17 +328,7 @@ export class Kernel {
   }
 
   async import(type: string | ActorClass, actor: ImportedActor, options: ImportOptions): Promise<boolean> {
-    const target = this.appTarget(type, actor?.name)
-    const remove = () => this.#adminCall(target, DELETE, {})
-    return importActor({ ...this.parts, directory: this.directory, remove }, target, actor, options)
-  }
-
-  #adminCall(
-    target: Target,
-    method: Parameters<typeof adminCall>[3],
-    how: DeleteOptions & Patience,
-  ): Promise<void> {
-    return adminCall(this.parts, this.deadLetters, target, method, how)
+    return this.#lifecycle.import(this.appTarget(type, actor?.name), actor, options)
   }
 
   /** Number of shards that the registry gives to this boot, for placement. */
@@ -383,44 +337,44 @@ export class Kernel {
   }
 
   /**
-   * The first step of a leave. Waits for the calls and sends of the app, and for the reads and steps that
-   * run here. The app's calls are still made meanwhile, because a request often needs several in a row. After that they
-   * are not, or a busy app would never be finished.
+   * The first step of a leave. Waits for the app's calls and sends, and for the reads and steps that run here.
+   * The app may still begin calls meanwhile, because a request often needs several in a row. `LAST_CALLS_MS` later
+   * the client refuses new ones, or a busy app would never let the peer leave.
    */
   async finishCalls(withinMs: number): Promise<void> {
     this.#isLeaving = true
     const deadline = this.#clock.now() + withinMs
-    this.#hosting.host.leaveBy(deadline)
+    this.host.leaveBy(deadline)
     for (const module of this.#modules) module.finishCalls?.()
     const until = (condition: () => boolean, mostMs = withinMs): Promise<boolean> =>
       this.#until(condition, Math.min(mostMs, deadline - this.#clock.now()))
-    const ofApp = (): readonly object[] => [...this.#client.ofApp(), ...this.transactions.open]
-    const open = (): readonly object[] => [...ofApp(), ...this.#hosting.host.reads()]
+    const ofApp = (): readonly object[] => [...this.client.ofApp(), ...this.transactions.open]
+    const open = (): readonly object[] => [...ofApp(), ...this.host.reads()]
     const first = new Set(open())
     const isFinishing = (): boolean => this.#modules.some(({ isFinishing }) => isFinishing)
     await until(() => !isFinishing() && !open().some((work) => first.has(work)))
-    // Attached processes go on through the next holder.
+    // Calls of attached processes are not awaited here, because they go on through the next process that holds the peer.
     const isIdle = () => this.transactions.open.size === 0 && !this.hasOwnCalls
     await until(isIdle, LAST_CALLS_MS)
-    this.#client.shut()
+    this.client.shut()
     await until(() => ofApp().length === 0)
-    // From the last module to the first, because the archive should get what the others have written.
+    // From the last module to the first, so that a module such as the archive gets what those that build on it have written.
     for (const module of this.#modules.toReversed()) await module.beforeHandOver?.()
   }
 
   /** The last step of a leave: waits for the running methods of actors that no peer has taken over. */
   async finishMethods(withinMs: number): Promise<void> {
-    this.#hosting.host.stopTaskQueues()
-    await this.#until(() => !this.#hosting.host.isRunning, withinMs)
+    this.host.stopTaskQueues()
+    await this.#until(() => !this.host.isRunning, withinMs)
   }
 
   /**
-   * Ends the actors here gracefully, within a few seconds. The registry keeps them at this host. Must be followed by
-   * `close`.
+   * Ends the actors here gracefully, within a few seconds. The registry keeps them at this host. The caller must call
+   * {@link close} afterwards.
    */
   async finish(reason: DeactivateReason): Promise<void> {
     for (const module of this.#modules) module.beforeClose?.()
-    if (!this.#closed) await this.#hosting.host.close(reason)
+    if (!this.#closed) await this.host.close(reason)
   }
 
   /** Drops everything at once, like a crash. Open calls fail. */
@@ -428,8 +382,8 @@ export class Kernel {
     if (this.#closed) return
     this.#closed = true
     for (const module of this.#modules) module.beforeClose?.()
-    this.#hosting.host.stop(new MeshUnavailableError('this node was closed', { executed: 'unknown' }))
-    this.#client.look()
+    this.host.stop(new MeshUnavailableError('this node was closed', { executed: 'unknown' }))
+    this.client.look()
     this.parts.inventories.stop()
     for (const module of this.#modules) module.stop?.()
   }
@@ -442,25 +396,29 @@ export class Kernel {
   /** The target for a type that an app names. Refuses the mesh's own actors. */
   appTarget(type: string | ActorClass, name: string, init: readonly unknown[] = []): Target {
     const target = this.target(type, name, init)
-    if (!isBuiltIn(type)) refuseReserved(target.type) // Only this package has such classes.
+    if (!isBuiltIn(type)) refuseReserved(target.type) // An app cannot name a built-in class, only its reserved name.
     return target
+  }
+
+  targetOf({ type, name, init }: Referent): Target {
+    return { ...makeTarget(type, name, this.#types.find(type), []), init }
   }
 
   #refTo(target: Target): AnyRef {
     const invoke = this.invokeOn(target)
-    return makeRef(target, this.#harness?.invoke(invoke) ?? invoke)
+    return makeRef(target, this.#init.harness?.invoke(invoke) ?? invoke)
   }
 
   invokeOn(target: Target): Invoke {
     return {
-      call: (method, args, options) => this.#client.call(target, method, args, options),
+      call: (method, args, options) => this.client.call(target, method, args, options),
       send: async (method, args, options) => {
         this.#checkOpen()
-        await this.#client.send(target, method, args, options)
+        await this.client.send(target, method, args, options)
       },
       watch: (method, args, options) => this.provided.watch(target, method, args, options),
       presence: (value, options, identity) => this.provided.presence(target, value, options, identity),
-      status: () => this.#statusOf(target.key),
+      status: () => this.#init.statusOf?.(target.key),
       history: (options) => this.provided.history(target, options),
     }
   }
@@ -470,6 +428,14 @@ export class Kernel {
 
   readonly #waits = (actor: ActorKey): Waits =>
     new Waits(actor, this.#mesh.boot, ++this.#runs, this.#clock, this.#lookForCycle)
+
+  readonly #openExecutor: OpenExecutor = async (wanted) => {
+    const { limits, makeRef, clock } = this.parts
+    const local = { ...wanted, limits: { maxBytes: limits.maxBytes, makeRef, clock } }
+    if (this.#init.harness) return this.#init.harness.executor(local)
+    const { isolation } = wanted.info
+    return isolation ? this.provided.openIsolated(wanted, isolation) : new LocalExecutor(local)
+  }
 
   readonly #guardsOf = (info: TypeInfo): readonly Guard[] => {
     const known = this.#guards.get(info)
@@ -481,47 +447,42 @@ export class Kernel {
 
   readonly #lookForCycle = (waits: Waits): void => this.#cycles.look(waits)
 
-  targetOf({ type, name, init }: Referent): Target {
-    return { ...makeTarget(type, name, this.#types.find(type), []), init }
-  }
-
   #checkOpen(): void {
     if (this.#closed)
       throw new MeshUnavailableError('this node is closed: create another', { executed: 'no' })
   }
 
-  #follow(): void {
+  #followMesh(): void {
     this.#mesh.onRegistry(() => {
       if (this.#closed) return
       this.parts.inventories.registryChanged()
-      this.#hosting.host.registryChanged()
-      this.#client.registryChanged()
+      this.host.registryChanged()
+      this.client.registryChanged()
       this.deadLetters.registryChanged()
       for (const module of this.#modules) module.registryChanged?.()
     })
     this.#mesh.quota.onChange(() => {
       if (this.#closed) return
-      this.#hosting.host.quotaChanged()
-      if (!this.#mesh.quota.isFull) this.#client.look()
+      this.host.quotaChanged()
+      if (!this.#mesh.quota.isFull) this.client.look()
     })
     this.#mesh.onSealed((journal) => {
       if (this.#closed) return
-      headStart(this.parts, journal).catch(() => {}) // only a prefetch: loading an actor reports the error
+      this.parts.inventories.headStart(journal, this.#types).catch(() => {}) // Loading an actor reports the same error.
     })
     this.#mesh.onSuggestedMove(
-      (actor) =>
-        this.#modules.every((module) => module.mayMove?.(actor) ?? true) && this.#hosting.host.mayMove(actor),
+      (actor) => this.#modules.every((module) => module.mayMove?.(actor) ?? true) && this.host.mayMove(actor),
     )
-    this.#mesh.onWay((peer, way) => this.#client.wayChanged(peer, way))
+    this.#mesh.onWay((peer, way) => this.client.wayChanged(peer, way))
     this.#mesh.onRolled((from) => {
       this.#hosting.journals.rolled()
-      this.#hosting.host.rolled(from)
+      this.host.rolled(from)
     })
     this.#mesh.onFenced((old) => {
       if (this.#closed) return
-      this.#hosting.host.stop(new Fenced(old))
+      this.host.stop(new Fenced(old))
       this.#hosting = this.#makeHosting()
-      this.#client.look()
+      this.client.look()
     })
   }
 
@@ -530,15 +491,15 @@ export class Kernel {
       ...this.parts,
       isOnDisk: (journal) => this.parts.inventories.isOnDisk(journal),
       target: (key, bytes) => ({ ...this.target(typeOfActor(key), nameOfActor(key)), init: bytes }),
-      deliver: (call, over, waits) => this.#client.deliver(call, over, waits),
-      eraseLetters: (actor, signal) => this.deadLetters.eraseSurely(actor, signal),
+      deliver: (call, over, waits) => this.client.deliver(call, over, waits),
+      eraseLetters: (actor, signal) => this.deadLetters.eraseWithRetries(actor, signal),
       modules: this.#modules,
       guardsOf: this.#guardsOf,
       ranges: this.provided.ranges,
       culprits: this.culprits,
       workflows: this.provided.workflows,
-      holdAlarm: this.#harness?.holdAlarm,
-      onChange: this.#harness?.onChange,
+      holdAlarm: this.#init.harness?.holdAlarm,
+      onChange: this.#init.harness?.onChange,
       isLeaving: () => this.#isLeaving,
       openExecutor: this.#openExecutor,
       waits: this.#waits,
@@ -552,5 +513,10 @@ export class Kernel {
   }
 }
 
-/** How long a peer that leaves goes on making calls for an app that always has some open. */
-export const LAST_CALLS_MS = 1000
+/** The given clock, with the mesh's time as its wall clock. */
+const clockOf = ({ clock, mesh, harness }: KernelInit): Clock => ({
+  now: () => clock.now(),
+  setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
+  // The peers of a test mesh share one clock, which is never wrong.
+  wall: () => (harness ? clock.wall() : mesh.settledWall()),
+})

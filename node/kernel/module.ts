@@ -4,8 +4,23 @@
 // The key-value store is the smallest example. It brings the class of its shards (`actors`), calls them through the kernel's
 // client, and gives every actor its `this.context.kv` (`provides`). The kernel never names it.
 //
-// A module imports what it needs of the kernel, and the kernel reaches a module only through the hooks in this file, in
-// host/host-module.ts and in activation/actor-module.ts. They are internal, and no API for plug-ins.
+// A module imports what it needs of the kernel. The kernel reaches a module only through these hooks, which are internal:
+//
+//     to …                                          a module has a …     in
+//     follow the peer, or add to the API            `Module`             this file
+//     work for as long as a boot hosts actors       `HostModule`         host/host-module.ts
+//     hear what happens to one actor                `ActorObserver`      activation/observers.ts
+//     hear of all transactions at a host            `CommitObserver`     activation/observers.ts
+//     refuse a change                               `Guard`              activation/guards.ts
+//     work for an actor between its calls           `Companion`          activation/actor-module.ts
+//     give every actor a method                     `SystemMethod`       activation/actor-module.ts
+//     run the app's code for a companion            `Extension`          execute/executor.ts
+//     see the calls that such code makes            `Supervisor`         call/scope.ts
+//     store data in an actor's records              `SectionType`        checkpoint/records/sections.ts
+//     read a static member of actor classes         `Declaration`        type/known-types.ts
+//
+// `Module` inherits `host` from host/host.ts, and `guardOf`, `companion` and `systemMethods` from activation/actor-module.ts.
+// Observers are added to the `observers` of the parts that `host` gets. Declarations are an argument of the `Kernel` constructor.
 
 import type { SectionType } from '../../checkpoint/records/sections.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
@@ -34,7 +49,7 @@ export interface Module extends HostedModule {
   readonly sections?: readonly SectionType[]
   /** The members of references and of `this.context` that this module implements. */
   readonly provides?: Partial<Provided>
-  /** Adds to what this peer tells the registry that it can run. */
+  /** Returns `capabilities` with the module's additions. They tell the registry what this peer can run. */
   describe?(capabilities: Capabilities): Capabilities
   /** The peer's copy of the registry has changed. */
   registryChanged?(): void
@@ -45,13 +60,13 @@ export interface Module extends HostedModule {
   readonly isFinishing?: boolean
   /** The last moment of a leave at which the peer has its actors and a quorum. Never rejects. */
   beforeHandOver?(): Promise<void>
-  /** The peer's actors are about to end, so begin no more calls. */
+  /** The peer's actors are about to end, so the module must begin no more calls. May be called twice. */
   beforeClose?(): void
   /** Ends all work at once, as in a crash. */
   stop?(): void
 }
 
-/** What the API offers in references and contexts, although the kernel cannot do it. */
+/** The members of references and contexts that the kernel cannot implement, and takes from a module's `provides`. */
 export interface Provided extends Omit<Reachable, 'actor' | 'services'> {
   watch(
     target: Target,
@@ -76,7 +91,7 @@ const needs = (module: string) => (): never => {
 
 const noKv = needs('kv')
 
-/** For a kernel that lacks a module, as in its own tests. */
+/** The defaults, which throw and name the missing module. The kernel's own tests run with them. */
 export const NOT_PROVIDED: Provided = {
   kv: { get: noKv, put: noKv, compareAndSet: noKv, delete: noKv, keys: noKv, watch: noKv },
   index: needs('queries'),

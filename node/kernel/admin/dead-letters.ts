@@ -1,9 +1,9 @@
-// Dead letters: sends, alarms, workflows and changes that have failed for good. One ordinary actor, whose class every peer has, keeps them for
-// the whole mesh. So they are as durable as any state, are in backups like it, and need none of the actors that
-// they are from. A retry is a send of that actor, which becomes a dead letter again if it fails.
-// The retry of a change is only noted here, where its consumer watches for it.
+// Dead letters are sends, alarms, workflows and changes that have failed for good. An ordinary actor, `DeadLetterStore`, keeps
+// them for the whole mesh. So they are as durable as any state, are in backups, and need none of the actors that they are from.
+// A retry is a send of the store, which becomes a dead letter again if it fails. The retry of a change is only marked in the
+// store's state, where the consumer watches for it.
 //
-// The actor puts a sentence about its letters into the registry. So every peer can warn of them without waking it.
+// The store puts a sentence about its letters, the *notice*, into the registry. So every peer can warn of them without waking it.
 //
 // - [letters-go-with-actor] A deletion removes the letters for its actor. Of those from it, a stub stays: it says that a send
 //   was lost, and has nothing of the sender but its type. The tombstone waits for that, so no crash can skip it.
@@ -14,6 +14,7 @@ import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
 import type { Origin } from '../../../checkpoint/records/task-queue.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
 import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { Actor, type ActorClass } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import type {
@@ -62,20 +63,20 @@ export const RESOLVE_WORKFLOW = '#workflow'
 
 /** Changes within this time share one command to the registry. */
 const NOTICE_MS = 100
-/** A deletion waits this long for the new notice. Clocks differ by less. */
+/** A deletion waits this long for the new notice. It is also the margin for clocks that differ. */
 const ERASE_MS = 5000
-/** So a consumer that fails for most changes cannot turn its feed into letters, nor take the room of all others. */
+/** Without this limit, a consumer that fails for most changes would fill the store, and leave no room for other letters. */
 const LETTERS_PER_CONSUMER = 1000
-/** The code of a stub [letters-go-with-actor]. */
+/** The error code of a stub, which is what remains of a letter from a deleted actor [letters-go-with-actor]. */
 const ERASED = 'ERASED'
-/** The pause before a deletion asks again, after a refusal. */
+/** The pause before a deletion tries again to erase its letters. */
 const ERASE_AGAIN_MS = 1000
 
 interface Letter extends FailedWork {
   readonly id: number
   readonly runs: number
   readonly at: number
-  /** Its name, if the work was a change of the target. */
+  /** The consumer's name, if the failed work was a change of the target. */
   readonly consumer?: string
 }
 
@@ -83,37 +84,37 @@ interface Letter extends FailedWork {
 export interface ChangeLetter {
   readonly id: number
   readonly actor: ActorKey
-  /** It is no letter any more, but stays here until the consumer has handled its actor, or has failed again. */
+  /** A retried change is no letter any more, but stays until the consumer has handled the actor, or has failed again. */
   readonly isRetried: boolean
 }
 
 interface State {
   lastId: number
-  /** Size of all arguments. */
+  /** The bytes of the arguments of all letters. */
   bytes: number
   /** By ID, the oldest first. */
   letters: Map<number, Letter>
   /** The IDs of the letters of alarms and jobs, by {@link alarmOf}. */
   alarms: Map<string, number>
-  /** By consumer and actor. */
+  /** The letters of failed changes, by consumer and actor. */
   changes: Map<string, Map<ActorKey, ChangeLetter>>
-  /** By the IDs of their seeds, the retries that were under way when their actors were deleted. */
+  /** The seed IDs of the retries that were under way when their senders were deleted. If one fails, only a stub is kept. */
   orphans?: Set<string>
 }
 
 interface Surroundings {
   readonly mesh: MeshHandle
   readonly clock: Clock
-  /** The latest instance on this peer. A passivated one still publishes its notice, until the next one starts. */
+  /** The store's latest object on this peer. A passivated object still publishes its notice, until the next one starts. */
   newest?: DeadLetterStore
 }
 
-/** The letters in a stored state of their actor. */
+/** The letters in a stored state of the `DeadLetterStore`. */
 export const lettersIn = (state: object): Iterable<Letter> => (state as State).letters.values()
 
 const sizeOf = ({ args, init }: FailedWork): number => args.length + init.length
 
-/** [letters-go-with-actor]. The cause goes too, because errors quote arguments. */
+/** What remains of a letter from a deleted actor [letters-go-with-actor]. The cause goes too, because errors quote arguments. */
 const stubOf = ({ origin: { from }, target, method, attempts, code }: FailedWork): FailedWork => ({
   origin: {},
   target,
@@ -121,12 +122,13 @@ const stubOf = ({ origin: { from }, target, method, attempts, code }: FailedWork
   args: NO_ARGUMENTS,
   init: NO_ARGUMENTS,
   attempts,
-  cause: `this send of a deleted ${typeOfActor(from!)} has failed${code ? ` with ${code}` : ''}, and its arguments were erased with that actor. It can only be dropped. The log of the sender's host has the error`,
+  cause: `this send of a deleted ${typeOfActor(must(from, 'the sender of an erased letter'))} has failed${code ? ` with ${code}` : ''}, and its arguments were erased with that actor. It can only be dropped. The log of the sender's host has the error`,
   code: ERASED,
 })
 
-/** This class never runs in a worker, so it has the draft itself. */
-const ownTasks = (): TaskQueueDraft => currentScope()!.changing('send') as TaskQueueDraft
+/** The draft of the store's own task queue. The store never runs in a worker, so the scope has the draft itself. */
+const ownTasks = (): TaskQueueDraft =>
+  must(currentScope(), 'the scope of a call').changing('send') as TaskQueueDraft
 
 class DeadLetterStore extends Actor<State> implements BuiltInActor {
   static readonly actorName = DEAD_LETTERS_TYPE
@@ -136,29 +138,29 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     retry: { maxDelayMs: 60_000 },
   }
   override state: State = { lastId: 0, bytes: 0, letters: new Map(), alarms: new Map(), changes: new Map() }
-  readonly #around: Surroundings
+  readonly #peer: Surroundings
   readonly #publishing: Debounce
   #notice = ''
   #isEnding = false
 
-  constructor(around: Surroundings) {
+  constructor(peer: Surroundings) {
     super()
-    this.#around = around
-    this.#publishing = new Debounce(around.clock, NOTICE_MS, () => void this.#publish())
+    this.#peer = peer
+    this.#publishing = new Debounce(peer.clock, NOTICE_MS, () => void this.#publish())
   }
 
   /** Publishes the notice again, because the last host may have been lost before it did. */
   protected override onActivate(): void {
-    this.#around.newest = this
-    this.#note()
+    this.#peer.newest = this
+    this.#updateNotice()
     outside(() => this.#publishing.ask())
   }
 
   /**
-   * Stores a letter. Throws if there are more than could be retried at once: the letter then stays in its sender's outbox.
+   * Stores a letter. Throws if the store has as many as it could retry at once. The letter then stays in its sender's outbox.
    */
   keep(work: FailedWork): void {
-    if (work.method === RESOLVE_WORKFLOW) return // The workflow has ended with its actor.
+    if (work.method === RESOLVE_WORKFLOW) return // The retry or drop has failed, because the workflow has ended with its actor.
     const { state } = this
     if (work.seed && state.orphans?.delete(work.seed.id)) {
       if (work.origin.from !== work.target) this.keep(stubOf(work))
@@ -172,32 +174,24 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
         `the mesh keeps at most ${MAX_SENDS} dead letters with ${MAX_SEND_BYTES} bytes of arguments. Retry or drop some: see "mesh dead-letters"`,
       )
     const id = before?.id ?? ++state.lastId
-    state.letters.set(id, { ...work, id, runs: (before?.runs ?? 0) + 1, at: this.#around.clock.wall() })
+    state.letters.set(id, { ...work, id, runs: (before?.runs ?? 0) + 1, at: this.#peer.clock.wall() })
     if (alarm !== undefined) state.alarms.set(alarm, id)
     state.bytes += sizeOf(work)
-    this.#note(id)
+    this.#updateNotice(id)
   }
 
-  /** Replaces an earlier letter for that actor. False if there is no room: the consumer then keeps trying. */
+  /** Stores a failed change, in place of the actor's earlier one. False if there is no room: the consumer then keeps trying. */
   keepChange(consumer: string, actor: ActorKey, attempts: number, why: ReturnType<typeof causeOf>): boolean {
     const { letters, changes } = this.state
     this.withdrawChanges(consumer, [actor])
     if (letters.size >= MAX_SENDS || (changes.get(consumer)?.size ?? 0) >= LETTERS_PER_CONSUMER) return false
     const id = ++this.state.lastId
     const call = { target: actor, method: `consumers.${consumer}`, args: NO_ARGUMENTS, init: NO_ARGUMENTS }
-    letters.set(id, {
-      ...call,
-      ...why,
-      origin: {},
-      consumer,
-      attempts,
-      id,
-      runs: 1,
-      at: this.#around.clock.wall(),
-    })
+    const at = this.#peer.clock.wall()
+    letters.set(id, { ...call, ...why, origin: {}, consumer, attempts, id, runs: 1, at })
     if (!changes.has(consumer)) changes.set(consumer, new Map())
-    changes.get(consumer)!.set(actor, { id, actor, isRetried: false })
-    this.#note(id)
+    this.#changesOf(consumer).set(actor, { id, actor, isRetried: false })
+    this.#updateNotice(id)
     return true
   }
 
@@ -211,12 +205,12 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
       this.state.letters.delete(own?.get(actor)?.id ?? 0)
       own?.delete(actor)
     }
-    this.#note()
+    this.#updateNotice()
   }
 
-  /** Makes the further attempts of a send of the app, which has no task queue of its own. */
+  /** Takes over the retries of a failed send of the app, which has no task queue of its own. */
   adopt(work: FailedWork, pauseMs: number): void {
-    if (!this.#trySend(work, { failures: work.attempts, retryAt: this.#around.clock.wall() + pauseMs }))
+    if (!this.#trySend(work, { failures: work.attempts, retryAt: this.#peer.clock.wall() + pauseMs }))
       this.keep(work)
   }
 
@@ -227,7 +221,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     return (actor === undefined ? letters : letters.filter(isAbout)).slice(-limit)
   }
 
-  /** Made here, so that the arguments of thousands of letters need not travel. */
+  /** The store makes the groups, so that the arguments of thousands of letters need not travel. */
   groups(query: DeadLetterQuery): readonly DeadLetterGroup[] {
     return groupLetters(this.list(query))
   }
@@ -237,31 +231,31 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     for (const letter of toRetry(this.#take(whole), force)) {
       const { id, consumer, target: actor } = letter
       if (consumer === undefined) this.#send(letter)
-      else this.state.changes.get(consumer)!.set(actor, { id, actor, isRetried: true })
+      else this.#changesOf(consumer).set(actor, { id, actor, isRetried: true })
     }
-    this.#note()
+    this.#updateNotice()
   }
 
   drop(ids: readonly number[]): void {
     for (const letter of this.#take(ids)) if (letter.origin.workflow) this.#send(letter, {}, 'drop')
-    this.#note()
+    this.#updateNotice()
   }
 
-  /** The actor has replaced or removed the failed workflow with that key, or a repeat has taken over that call. */
+  /** Removes the letters with `key`: their workflow was replaced or removed, or a repeat has taken over their call. */
   withdraw(key: string): void {
     for (const letter of this.#all())
       if ((letter.origin.workflow?.[1] ?? letter.origin.call) === key) this.#remove(letter)
-    this.#note()
+    this.#updateNotice()
   }
 
-  /** [letters-go-with-actor], for an actor or a type. Those from after `until` may be for the next incarnation. */
+  /** Erases the letters of an actor or type [letters-go-with-actor]. Letters after `until` may be for a new actor, and stay. */
   async erase(deleted: string, until: number): Promise<void> {
     const isGone = (actor: ActorKey): boolean => actor === deleted || typeOfActor(actor) === deleted
-    // The feed brings the deletion itself to the consumers.
+    // Retried changes of a deleted actor are pointless, because the feed tells the consumers of the deletion.
     for (const changes of this.state.changes.values())
       for (const { actor, isRetried } of [...changes.values()])
         if (isRetried && isGone(actor)) changes.delete(actor)
-    // The mesh's own actors send on behalf of the app.
+    // Letters from built-in actors stay whole, because those send on behalf of the app.
     const isFrom = ({ from }: Origin = {}): boolean => from !== undefined && isGone(from) && !isReserved(from)
     this.#noteOrphans(isFrom)
     const own = this.#all().filter(
@@ -276,12 +270,12 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
         this.state.letters.set(id, { ...stubOf(letter), id, runs, at })
       }
     }
-    this.#note()
-    // The notice quotes a letter, and a backup may follow at once.
-    await outside(() => within(this.#around.clock, this.#publish(), ERASE_MS, undefined))
+    this.#updateNotice()
+    // Replace the notice now, because it quotes a letter, and a backup may follow at once.
+    await outside(() => within(this.#peer.clock, this.#publish(), ERASE_MS, undefined))
   }
 
-  /** A retry that fails again must not bring its letter back. Those that have ended are forgotten here. */
+  /** Notes the running retries of a deleted sender, or a new failure would bring their arguments back. Forgets ended retries. */
   #noteOrphans(isFrom: (origin: Origin | undefined) => boolean): void {
     const { state } = this
     const orphans = [...ownTasks().sends()].flatMap((send) => {
@@ -291,22 +285,26 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     if (orphans.length > 0 || state.orphans?.size) state.orphans = new Set(orphans)
   }
 
-  /** Retries the letters whose method was missing, if that boot has it: for example after a rollback. */
+  /** Retries the letters whose method was missing, if `boot` has that method, for example after a rollback. */
   retryWith(boot: BootId): void {
     const peer =
-      [...(this.#around.mesh.registry?.peers.values() ?? [])].find((each) => each.boot === boot) ?? {}
-    // The caller of an unfinished call may be about to repeat it.
-    const isBack = ({ origin, code, target, method }: Letter): boolean =>
+      [...(this.#peer.mesh.registry?.peers.values() ?? [])].find((each) => each.boot === boot) ?? {}
+    // An interrupted call is left out, because its caller may be about to repeat it.
+    const hasMethodAgain = ({ origin, code, target, method }: Letter): boolean =>
       origin.call === undefined && code === 'UNKNOWN_METHOD' && hasMethod(peer, typeOfActor(target), method)
-    const sent = toRetry(this.#all().filter(isBack), false).filter((letter) => this.#trySend(letter))
+    const sent = toRetry(this.#all().filter(hasMethodAgain), false).filter((letter) => this.#trySend(letter))
     for (const letter of sent) this.#remove(letter)
-    this.#note()
+    this.#updateNotice()
   }
 
   /** Called outside of calls, after each record, and when this object ends. */
   [CHANGED](isEnding: boolean): void {
     this.#isEnding ||= isEnding
     this.#publishing.ask()
+  }
+
+  #changesOf(consumer: string): Map<ActorKey, ChangeLetter> {
+    return must(this.state.changes.get(consumer), 'the letters of a consumer')
   }
 
   #all(): readonly Letter[] {
@@ -332,7 +330,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.state.bytes -= sizeOf(letter)
     const alarm = alarmOf(letter)
     if (alarm !== undefined) this.state.alarms.delete(alarm)
-    if (letter.consumer !== undefined) this.state.changes.get(letter.consumer)!.delete(letter.target)
+    if (letter.consumer !== undefined) this.#changesOf(letter.consumer).delete(letter.target)
   }
 
   #send(
@@ -354,7 +352,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     })
   }
 
-  /** False if the task queue is full. */
+  /** Like `#send`, but returns false if the store's task queue is full. */
   #trySend(work: FailedWork, later = {}): boolean {
     try {
       this.#send(work, later)
@@ -365,15 +363,15 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     }
   }
 
-  /** The last step of each change, when nothing can throw any more. `id`: of the newest letter. */
-  #note(id = [...this.state.letters.keys()].at(-1)): void {
+  /** Call this last in a method, because a throw would not roll `#notice` back. `id` is that of the newest letter. */
+  #updateNotice(id = [...this.state.letters.keys()].at(-1)): void {
     const { letters } = this.state
-    this.#notice = id === undefined ? '' : noticeOf(letters.size, letters.get(id)!)
+    this.#notice = id === undefined ? '' : noticeOf(letters.size, must(letters.get(id), 'the newest letter'))
   }
 
   async #publish(): Promise<void> {
-    const { mesh, newest = this } = this.#around
-    if (newest !== this) return newest.#publishing.ask() // The last command from here may have replaced its notice.
+    const { mesh, newest = this } = this.#peer
+    if (newest !== this) return newest.#publishing.ask() // This object may have overwritten the newer one's notice.
     const { epoch } = this.context
     const entry = mesh.registry?.shards.get(DEAD_LETTERS)
     const text = this.#notice
@@ -384,24 +382,25 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
         boot: mesh.boot,
         notices: [{ actor: DEAD_LETTERS, epoch, status: 'running', text }],
       })
-      .catch(() => {}) // no head at present
+      .catch(() => {}) // There is no head at present, so try again below.
     this.#publishing.ask()
   }
 }
 
-/** A letter that has failed again has a new ID. So those from one sender to one target are put back into their order. */
+/** Restores the order of the sends from one sender to one target. IDs do not give it: a letter that fails again gets another. */
 function toRetry(letters: readonly Letter[], force: boolean): readonly Letter[] {
   const lineOf = ({ id, origin: { send }, target }: Letter) => (send ? `${send.caller} ${target}` : id)
   const lines = Map.groupBy(letters, lineOf)
-  for (const line of lines.values()) line.sort((a, b) => b.origin.send!.n - a.origin.send!.n)
+  const numberOf = ({ origin }: Letter): number => must(origin.send, 'the number of a send').n
+  for (const line of lines.values()) line.sort((a, b) => numberOf(b) - numberOf(a))
   return letters.map((place) => {
-    const letter = lines.get(lineOf(place))!.pop()!
+    const letter = must(lines.get(lineOf(place))?.pop(), 'a letter for each place')
     const { origin } = letter
     return origin.send ? { ...letter, origin: { ...origin, send: { ...origin.send, force } } } : letter
   })
 }
 
-/** The same for all runs of an alarm or a job. So an interval that fails each time has one letter, not thousands. */
+/** A key that all runs of an alarm or job share. So an interval that fails each time has one letter, not thousands. */
 function alarmOf({
   origin: { alarm, job },
   target,
@@ -409,7 +408,7 @@ function alarmOf({
   method,
   args,
 }: FailedWork): string | undefined {
-  if (job !== undefined) return JSON.stringify([job[0], target, method]) // Its argument is the time of the run.
+  if (job !== undefined) return JSON.stringify([job[0], target, method]) // Without `args`, the time of the run.
   if (alarm === undefined) return undefined
   const digest = createHash('sha256').update(JSON.stringify([alarm, target, incarnation, method]))
   return digest.update(args).digest('base64').slice(0, 22)
@@ -427,23 +426,23 @@ function noticeOf(count: number, letter: Letter): string {
   return `${which} ${what} failed for good in ${method.slice(0, 200)} (${cause}). "mesh dead-letters" lists, retries and drops them`.toWellFormed()
 }
 
-/** From the notice, which begins with their number. */
+/** The number of dead letters. It is read from the start of the notice, so the store need not wake. */
 export const countLetters = ({ registry }: Pick<MeshHandle, 'registry'>): number =>
   Number.parseInt(registry?.shards.get(DEAD_LETTERS)?.notices?.[0]?.text ?? '', 10) || 0
 
-/** The class, for one runtime. */
-export const deadLetterStoreOn = (around: Surroundings): ActorClass =>
+/** Makes the store's class for one peer, because an actor's constructor cannot be given the mesh. */
+export const deadLetterStoreOn = (peer: Surroundings): ActorClass =>
   class extends DeadLetterStore {
     constructor() {
-      super(around)
+      super(peer)
     }
   }
 
-/** The dead letters of the mesh, from one peer. */
+/** A peer's client of the `DeadLetterStore`. */
 export class DeadLetters {
   readonly #init: KernelParts
   /** The last boot that has called `retryWith`. */
-  #offered: BootId | undefined
+  #retriedBoot: BootId | undefined
 
   constructor(init: KernelParts) {
     this.#init = init
@@ -452,10 +451,11 @@ export class DeadLetters {
   async list(query: DeadLetterQuery = {}, timeoutMs?: number): Promise<readonly DeadLetter[]> {
     const { makeRef } = this.#init
     const letters = await this.#read<Letter>('list', query, timeoutMs)
-    return letters.map(
-      ({ id, origin, consumer, target, method, args, cause, code, attempts, runs, at }, n) => ({
+    return letters.map((letter) => {
+      const { id, origin, consumer, target, method, args, cause, code, attempts, runs, at } = letter
+      return {
         id,
-        kind: kindOf(letters[n]!),
+        kind: kindOf(letter),
         ...nameOf(target),
         method,
         args: consumer === undefined ? argumentsIn(args, makeRef) : [],
@@ -469,8 +469,8 @@ export class DeadLetters {
         attempts,
         runs,
         at,
-      }),
-    )
+      }
+    })
   }
 
   groups(query: DeadLetterQuery = {}): Promise<readonly DeadLetterGroup[]> {
@@ -485,7 +485,7 @@ export class DeadLetters {
       throw new BadInputError(`limit is ${query.limit}: give a number of at least 1`)
     if (query.ids !== undefined && !Array.isArray(query.ids))
       throw new BadInputError('ids must be a list of the IDs of dead letters, such as group.ids')
-    // Listing must not create the actor.
+    // A call would create the store, so first check that it exists.
     if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) await mesh.catchUp(timeoutMs)
     if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return []
     return (await this.#call(method, [query], timeoutMs)) as readonly Item[]
@@ -502,14 +502,14 @@ export class DeadLetters {
     if (ids.length > 0) await this.#call(how, [ids, options.force === true])
   }
 
-  /** [letters-go-with-actor], for an actor or a type that is about to go. Rejects if the letters are out of reach. */
+  /** Erases the letters of an actor or type before its deletion [letters-go-with-actor]. Rejects if the store is out of reach. */
   async erase(deleted: string): Promise<void> {
     const { mesh, clock } = this.#init
     if (mesh.registry?.shards.has(DEAD_LETTERS)) await this.#call('erase', [deleted, clock.wall() + ERASE_MS])
   }
 
-  /** The same, for as long as it takes. Rejects only if the signal is aborted. */
-  async eraseSurely(deleted: ActorKey, signal: AbortSignal): Promise<void> {
+  /** Like {@link erase}, but retries for as long as it takes. Rejects only if `signal` is aborted. */
+  async eraseWithRetries(deleted: ActorKey, signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#init
     for (let failures = 0; ; failures++) {
       signal.throwIfAborted()
@@ -524,7 +524,7 @@ export class DeadLetters {
     }
   }
 
-  /** A send of the app has failed. The mesh keeps it, or the log says that it is lost. */
+  /** Passes a failed send of the app to the store, as a letter or for retries. If that fails, logs that the send is lost. */
   keepSend(
     { target, method, args, version }: Parameters<CallServices['sendFailed']>[0],
     error: unknown,
@@ -534,15 +534,15 @@ export class DeadLetters {
     const { logger, events, closed } = this.#init
     const { key, type, name, info, init } = target
     const hadNoEffect = error instanceof ActorError || (error instanceof MeshError && error.executed === 'no')
-    // Its ID has ended with it, so a retry could not make the same calls [new-calls-only-after-throw].
+    // Retry only after a throw or a refusal, because a retry has a new ID, and makes new calls [new-calls-only-after-throw].
     const pauseMs =
       hadNoEffect && !wasInterrupted ? retryInMs(info?.retry ?? DEFAULT_RETRY, 1, error) : undefined
     const event = { from: undefined, type, name, method, attempt: 1, willRetry: false, error }
-    if (error instanceof CallCancelledError)
-      return reportSend(logger, events, event, 'is not kept, because the app has cancelled it')
-    if (isForDeleted(key, error)) return reportSend(logger, events, event, NOT_KEPT)
+    const report = (follows: string): void => reportSend(logger, events, event, follows)
+    if (error instanceof CallCancelledError) return report('is not kept, because the app has cancelled it')
+    if (isForDeleted(key, error)) return report(NOT_KEPT)
     const lost = 'is lost unless its method has run'
-    if (closed()) return reportSend(logger, events, event, `${lost}, because this node was closed first`)
+    if (closed()) return report(`${lost}, because this node was closed first`)
     const work: FailedWork = {
       origin: {},
       seed: seed && afterThrow(seed),
@@ -559,12 +559,7 @@ export class DeadLetters {
         ? this.#call('keep', [work], NO_LIMIT_MS)
         : this.#call('adopt', [work, pauseMs], NO_LIMIT_MS)
     kept.catch((why: unknown) =>
-      reportSend(
-        logger,
-        events,
-        event,
-        `${lost}, because the mesh could not keep it (${causeOf(why).cause})`,
-      ),
+      report(`${lost}, because the mesh could not keep it (${causeOf(why).cause})`),
     )
     reportSend(logger, events, { ...event, willRetry: pauseMs !== undefined })
   }
@@ -578,12 +573,12 @@ export class DeadLetters {
   /** Once per boot, retries the letters that failed for lack of a method that this peer has. */
   registryChanged(): void {
     const { mesh } = this.#init
-    if (this.#offered === mesh.boot || !mesh.admitted || !isHost(mesh)) return
+    if (this.#retriedBoot === mesh.boot || !mesh.admitted || !isHost(mesh)) return
     if (mesh.registry?.isPaused) return // [paused-mesh-begins-nothing]
     if (mesh.registry?.shards.get(DEAD_LETTERS)?.notices === undefined) return
-    this.#offered = mesh.boot
+    this.#retriedBoot = mesh.boot
     outside(() => this.#call('retryWith', [mesh.boot])).catch(() => {
-      this.#offered = undefined
+      this.#retriedBoot = undefined
     })
   }
 }

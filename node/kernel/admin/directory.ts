@@ -22,23 +22,22 @@ import { segmentsIn } from '../storage/compaction/uses.ts'
 import type { Extent, NameRange, PlacedTrace } from '../storage/inventory/cold-segment-inventory.ts'
 import { RANGE, type Rows } from '../storage/inventory/journal-requests.ts'
 import { newestFirst, newestOf, openSegments, traceIn } from '../storage/read/restore.ts'
-import type { ActorEntry } from '../type/actor-entry.ts'
-import { entryIn } from '../type/actor-entry.ts'
+import { type ActorEntry, entryIn } from '../type/actor-entry.ts'
 import { isCounted, pastReserved } from '../type/reserved.ts'
 
-/** If an owner is lost meanwhile, that is noticed, and its shards are recovered, within this time. */
+/** Long enough for the mesh to notice the loss of an owner, and to recover its shards. */
 const TIMEOUT_MS = 30_000
 const ANSWER_MS = 3000
 /** Inspections and listings wait this long for an owner or the head, and then use what may be stale. */
 const GLANCE_MS = 1000
 const PAUSE_FIRST_MS = 10
 const PAUSE_MOST_MS = 500
-/** Names that are read at a time, at least. Many may be those of deleted actors. */
+/** The fewest names that are read at a time. A small limit would need many pages, because many names may be of deleted actors. */
 const LEAST_NAMES = 100
 
 export interface FoundActor extends ActorEntry {
   readonly shard: ShardEntry
-  /** It has ended, and only its name is kept. */
+  /** The actor was deleted, and only its name is kept. */
   readonly isStopped: boolean
   readonly isHalted: boolean
 }
@@ -56,7 +55,7 @@ export class Directory {
     this.#init = init
   }
 
-  /** Never misses an actor that was created before. Rejects with MESH_UNAVAILABLE. */
+  /** Whether the actor exists. Never misses one whose creation was answered before. Rejects with MESH_UNAVAILABLE. */
   async has(actor: ActorKey): Promise<boolean> {
     const { mesh, clock, checkOpen } = this.#init
     const until = clock.now() + TIMEOUT_MS
@@ -71,13 +70,11 @@ export class Directory {
     }
   }
 
-  /** For looking at an actor, also at one whose owner is away. Rejects with NOT_FOUND or MESH_UNAVAILABLE. */
+  /** Finds an actor for an inspection, even if its owner is away. Rejects with NOT_FOUND or MESH_UNAVAILABLE. */
   async entryOf(actor: ActorKey): Promise<FoundActor> {
     const found = await this.#find(actor, GLANCE_MS).catch(async (error: unknown) => {
-      const {
-        actors: [entry],
-        unreadable,
-      } = await this.#listKnown({ prefix: actor, after: '', limit: 1 })
+      const { actors, unreadable } = await this.#listKnown({ prefix: actor, after: '', limit: 1 })
+      const [entry] = actors
       if (entry?.key === actor) return entry
       throw unavailable(actor, [reasonOf(error), ...unreadable].join('; '))
     })
@@ -85,7 +82,7 @@ export class Directory {
     return found
   }
 
-  /** In the order of their keys. Without a prefix, it leaves out the mesh's own actors. */
+  /** Lists actors in the order of their keys. Without a prefix, built-in actors are left out. */
   async list(range: NameRange): Promise<Listed> {
     checkCaller(this.#init.mesh, 'listing actors')
     // This peer's registry may lack shards and journals, above all after a start.
@@ -124,7 +121,7 @@ export class Directory {
       }
       const before = this.#journals
       let page = await this.#page(range)
-      // Records may have moved to another journal while they were read.
+      // If the journals have changed, compaction may have moved records past the read, so read again.
       if (before !== this.#journals) page = await this.#page(range)
       actors.push(...page.actors.slice(0, limit - actors.length))
       for (const why of page.unreadable) unreadable.add(why)
@@ -150,7 +147,7 @@ export class Directory {
     return foundIn(shard, actor, member ?? undefined)
   }
 
-  /** All actors from the beginning of the range up to `last`, or to its end. */
+  /** The actors from the start of the range up to the name `last`. If `last` is undefined, the range has no more. */
   async #page(range: NameRange): Promise<Listed & { readonly last: string | undefined }> {
     const { registry } = this.#init.mesh
     if (registry === undefined) return { actors: [], unreadable: [], last: undefined }
@@ -169,9 +166,10 @@ export class Directory {
     const found: FoundActor[] = []
     for (const [actor, own] of traces) {
       const shard = all.get(registry.shards.keyOf(actor))
-      if (shard === undefined || !open.has(shard.key)) continue
+      const unclosed = shard && open.get(shard.key)
+      if (shard === undefined || unclosed === undefined) continue
       const listed = own.flatMap((trace) => segmentsIn(shard, trace))
-      const newest = newestFirst([...open.get(shard.key)!, ...listed])
+      const newest = newestFirst([...unclosed, ...listed])
         .values()
         .map((segment) => traceIn(own, segment))
         .find(Boolean)
@@ -202,7 +200,7 @@ export class Directory {
           range,
         )
         if (doubt) unreadable.set(journal, doubt)
-        // While a replica builds its inventory, each answer repeats all earlier ones.
+        // An answer may cover journals that were read already. Their traces must not count twice.
         for (const [actor, own] of rows)
           traces.set(actor, [
             ...(traces.get(actor) ?? []),
@@ -222,7 +220,7 @@ export class Directory {
     return { traces, unreadable, last }
   }
 
-  /** Only the writer of an open journal is sure to have all that was answered. */
+  /** Asks the writer of an open journal, because a replica may lack acknowledged records. Sets `doubt` if it cannot. */
   async #rowsOf(
     extent: Extent,
     writer: BootId,

@@ -1,6 +1,7 @@
 // Sorts dead letters by their cause. An outage leaves hundreds of letters, and a person decides once for each cause.
 
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
 import type { DeadLetterGroup } from '../../api/dead-letters.ts'
 import type { FailedWork } from '../task-queue/failed-work.ts'
 
@@ -17,10 +18,10 @@ const ID = /[\d@]|^[a-f-]{8,}$|^[\w-]{20,}$/
 const GAP = '…'
 /** With more causes than this, a method's messages contain something that is not recognized as an ID, such as a user's name. */
 const FEW_CAUSES = 5
-/** Then the causes with a smaller share of its letters are one group. */
+/** Beyond `FEW_CAUSES`, the causes with less than this share of a method's letters are grouped by their error class. */
 const RARE = 0.05
 
-/** The largest group first. `letters`: the oldest first. */
+/** Returns the largest group first. `letters` must have the oldest first. */
 export function groupLetters(letters: readonly Letter[]): readonly DeadLetterGroup[] {
   const byMethod = Map.groupBy(
     letters,
@@ -40,7 +41,7 @@ function byCause(letters: readonly Letter[]): readonly (readonly Letter[])[] {
   return [...causes.filter((each) => !isRare(each)), ...rest.values()]
 }
 
-/** The first word is the class of the error. */
+/** The cause, with gaps for IDs and the actor's name. The first word always stays, because it is the class of the error. */
 function patternOf({ cause, target }: Letter): string {
   const name = nameOfActor(target)
   return cause
@@ -50,7 +51,7 @@ function patternOf({ cause, target }: Letter): string {
 }
 
 function groupOf(letters: readonly Letter[]): DeadLetterGroup {
-  const { target, method, code } = letters[0]!
+  const { target, method, code } = must(letters[0], 'the first letter of a group')
   const times = letters.map(({ at }) => at)
   return {
     type: typeOfActor(target),
@@ -63,11 +64,14 @@ function groupOf(letters: readonly Letter[]): DeadLetterGroup {
   }
 }
 
-/** The texts with gaps where they differ. If their lengths differ too, only their common beginning. */
+/** One text for all, with gaps where their words differ. If their numbers of words differ too, only their common beginning. */
 function commonText(texts: readonly string[]): string {
-  if (texts.length === 1) return texts[0]!
+  const first = must(texts[0], 'the first cause of a group')
+  if (texts.length === 1) return first
   const all = texts.map((text) => text.split(WORD, MOST_PARTS))
-  const parts = all[0]!.map((part, n) => (all.every((other) => other[n] === part) ? part : GAP))
+  const parts = first
+    .split(WORD, MOST_PARTS)
+    .map((part, n) => (all.every((other) => other[n] === part) ? part : GAP))
   if (all.every(({ length }) => length === parts.length && length < MOST_PARTS)) return parts.join('')
   return parts.join('').split(GAP, 1)[0] + GAP
 }

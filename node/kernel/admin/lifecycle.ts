@@ -1,94 +1,185 @@
-// Creates, restarts and deletes actors for an app. Each is a system call, which the actor's owner records in its log
-// (activation/admin-calls.ts).
+// Creates, restarts, deletes and imports actors for an app. Each is an *admin call*: a system call that the actor's owner
+// records in its log (activation/admin-calls.ts). An admin call needs no object, so it also reaches an actor that cannot start.
 
+import { encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { isHashed, typeOfActor } from '../../../mesh/ids.ts'
 import { hostsOf } from '../../../mesh/registry/shards.ts'
-import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
+import type { CreateOptions } from '../../api/actor-options.ts'
+import type { CallOptions } from '../../api/call-options.ts'
+import {
+  ActorDiedError,
+  BadInputError,
+  MeshError,
+  MeshUnavailableError,
+  NotFoundError,
+} from '../../api/errors.ts'
+import type { ImportedActor, ImportOptions } from '../../api/inspection.ts'
+import { checkNames } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
-import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { type MeshHandle, registryOf } from '../../driver/mesh-handle.ts'
 import { checkHost } from '../../driver/rights.ts'
-import type { AdminCallOptions } from '../activation/system-calls.ts'
+import { type AdminCallOptions, EXISTS, type SentState } from '../activation/system-calls.ts'
 import { noSuchActor } from '../call/call-errors.ts'
+import { isForwardedAgain } from '../call/forwarded.ts'
 import { currentScope } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
 import type { KernelParts } from '../host/kernel-parts.ts'
 import { cannotTakePart } from '../transaction/limits.ts'
-import { CREATE, DELETE, type RESTART } from '../type/reserved.ts'
+import { CREATE, DELETE, IMPORT, LOCK, type RESTART } from '../type/reserved.ts'
 import type { DeadLetters } from './dead-letters.ts'
+import type { Directory } from './directory.ts'
 
-/** A short wait for the registry, so that `status()` shows the admin call's effect. The call itself needs no head. */
+/** A short wait for the registry, so that `status()` shows the effect of an admin call. The call itself needs no head. */
 const CATCH_UP_MS = 1000
 
-export async function adminCall(
-  { mesh, client, logger }: KernelParts,
-  deadLetters: DeadLetters,
-  target: Target,
-  method: typeof CREATE | typeof RESTART | typeof DELETE,
-  {
-    timeoutMs,
-    force = false,
-    keepName = false,
-  }: Partial<AdminCallOptions> & { readonly timeoutMs?: number | undefined },
-): Promise<void> {
-  const { key } = target
-  checkHost(mesh, method === CREATE ? 'creating an actor without a call' : 'ending or restarting an actor')
-  if (currentScope()?.transaction) {
-    if (force && method === DELETE) throw cannotTakePart(`Deleting ${key} with force`, 'Leave force out')
-    return void (await client.call(target, method, [{ force, keepName }], {}, 'system'))
+export class Lifecycle {
+  readonly #parts: KernelParts
+  readonly #directory: Directory
+  readonly #deadLetters: DeadLetters
+
+  constructor(parts: KernelParts, directory: Directory, deadLetters: DeadLetters) {
+    this.#parts = parts
+    this.#directory = directory
+    this.#deadLetters = deadLetters
   }
-  if (method !== CREATE && !mesh.registry?.shards.of(key)?.owner) {
-    await mesh.catchUp(timeoutMs)
-    const shard = mesh.registry!.shards.of(key)
-    if (shard === undefined) throw noSuchActor(key)
-    // The shard may never get an owner, as when the only peer with its resources is gone. It has no other actor, so drop it whole.
-    if (shard.owner === null && method === DELETE && !keepName && !isHashed(shard.key)) {
-      if (shard.segments.length > 0 && !force)
-        throw new MeshUnavailableError(
-          `${key} has no host that could deliver its last sends and write its tombstone. Start one, or give up those sends and the answers for repeats: "mesh actors delete --force ${key}" or { force: true }`,
-          { executed: 'no' },
-        )
-      await deadLetters.erase(key) // First, because nothing would repeat it after a crash.
-      const dropped = await mesh.command(
-        { kind: 'occupy', shard: key, epoch: shard.epoch, by: 'nothing' },
-        timeoutMs,
-      )
-      if (dropped.ok) return
-    }
-    if (hostsOf(mesh.registry!, target.type).length === 0)
+
+  /** Whether the actor exists. A transaction also locks the name, so that the answer holds until it commits. */
+  has(target: Target): Promise<boolean> {
+    if (currentScope()?.transaction === undefined) return this.#directory.has(target.key)
+    const exists = this.#parts.client.call(target, LOCK, [], {}, 'system') as Promise<boolean>
+    return exists.catch((error: unknown) => {
+      if (error instanceof NotFoundError || error instanceof ActorDiedError)
+        return error instanceof ActorDiedError
+      throw error
+    })
+  }
+
+  /** Creates an actor, even under a name that an earlier deletion has kept. Rejects if the actor exists. */
+  create(target: Target, options: CreateOptions): Promise<void> {
+    if ('options' in options)
       throw new BadInputError(
-        `no host has the class of ${key}. Start one that has it, or delete all actors of the type with "mesh actors delete --all ${target.type}" or node.deleteType`,
+        'all actors of a type have the options of its class. For other ones, make a subclass with its own static options',
       )
+    checkNames(options, { init: true }, 'options')
+    return this.adminCall(target, CREATE, { force: true })
   }
-  const call = (): Promise<unknown> =>
-    client.call(
-      target,
-      method,
-      [{ force: Boolean(force), keepName: Boolean(keepName) }],
-      { maxRetries: -1, ...(timeoutMs && { timeoutMs }) },
-      'system',
-    )
-  // The actor is in this call chain, so awaiting the admin call would deadlock.
-  if (method !== CREATE && currentScope()?.chain.includes(key))
-    return void outside(call).catch((err: unknown) =>
-      logger.warn({ actor: key, err }, 'an actor could not end itself'),
-    )
-  await call()
-  if (method !== CREATE || mesh.registry!.shards.of(key)?.notices)
-    await mesh.catchUp(CATCH_UP_MS).catch(() => {})
+
+  /** `RESTART` gives the actor a new object, also if it is halted. `DELETE` resolves when the tombstone is durable. */
+  async adminCall(
+    target: Target,
+    method: typeof CREATE | typeof RESTART | typeof DELETE,
+    {
+      timeoutMs,
+      force = false,
+      keepName = false,
+    }: Partial<AdminCallOptions> & Pick<CallOptions, 'timeoutMs'>,
+  ): Promise<void> {
+    const { mesh, client, logger } = this.#parts
+    const { key } = target
+    checkHost(mesh, method === CREATE ? 'creating an actor without a call' : 'ending or restarting an actor')
+    if (currentScope()?.transaction) {
+      if (force && method === DELETE) throw cannotTakePart(`Deleting ${key} with force`, 'Leave force out')
+      return void (await client.call(target, method, [{ force, keepName }], {}, 'system'))
+    }
+    if (method !== CREATE && !mesh.registry?.shards.of(key)?.owner) {
+      await mesh.catchUp(timeoutMs)
+      const shard = registryOf(mesh).shards.of(key)
+      if (shard === undefined) throw noSuchActor(key)
+      // The shard may never get an owner, as when the only peer with its resources is gone. It is dedicated, so drop all of it.
+      if (shard.owner === null && method === DELETE && !keepName && !isHashed(shard.key)) {
+        if (shard.segments.length > 0 && !force)
+          throw new MeshUnavailableError(
+            `${key} has no host that could deliver its last sends and write its tombstone. Start one, or give up those sends and the answers for repeats: "mesh actors delete --force ${key}" or { force: true }`,
+            { executed: 'no' },
+          )
+        await this.#deadLetters.erase(key) // Before the drop, because nothing would erase them after a crash.
+        const dropped = await mesh.command(
+          { kind: 'occupy', shard: key, epoch: shard.epoch, by: 'nothing' },
+          timeoutMs,
+        )
+        if (dropped.ok) return
+      }
+      if (hostsOf(registryOf(mesh), target.type).length === 0)
+        throw new BadInputError(
+          `no host has the class of ${key}. Start one that has it, or delete all actors of the type with "mesh actors delete --all ${target.type}" or node.deleteType`,
+        )
+    }
+    const call = (): Promise<unknown> =>
+      client.call(
+        target,
+        method,
+        [{ force: Boolean(force), keepName: Boolean(keepName) }],
+        { maxRetries: -1, ...(timeoutMs && { timeoutMs }) },
+        'system',
+      )
+    // The actor is in this call chain, so awaiting the admin call would deadlock.
+    if (method !== CREATE && currentScope()?.chain.includes(key))
+      return void outside(call).catch((err: unknown) =>
+        logger.warn({ actor: key, err }, 'an actor could not end itself'),
+      )
+    await call()
+    if (method !== CREATE || registryOf(mesh).shards.of(key)?.notices)
+      await mesh.catchUp(CATCH_UP_MS).catch(() => {})
+  }
+
+  /**
+   * Gives an actor a state from outside, such as a line of `mesh export`. The owner migrates the state, and shows it to the
+   * guards. Without a state, `replace` deletes the actor. Resolves with whether anything was changed.
+   */
+  async import(target: Target, given: ImportedActor, options: ImportOptions): Promise<boolean> {
+    const { mesh, client } = this.#parts
+    checkHost(mesh, 'importing an actor')
+    checkNames(options, { replace: true }, 'options')
+    const mayReplace = options.replace === true
+    const sent = given.state === undefined ? undefined : { ...encodeImport(given), mayReplace }
+    try {
+      if (sent === undefined) {
+        if (mayReplace) await this.adminCall(target, DELETE, {})
+        return mayReplace
+      }
+      // The owner would refuse an existing actor too, but only after the admin call has ended its running object.
+      if (!mayReplace && !isForwardedAgain() && (await this.#directory.has(target.key))) return false
+      await client.call(target, IMPORT, [sent], { maxRetries: -1 }, 'system')
+      return true
+    } catch (error) {
+      const exists = error instanceof MeshError && error.code === EXISTS
+      if (sent === undefined ? error instanceof NotFoundError : exists) return false
+      throw error
+    }
+  }
 }
 
-/** Without a class, the type's shards have no owner that could write tombstones. So they are dropped as a whole. */
+/** Throws BadInputError for a line that cannot be imported. */
+function encodeImport({ state, version, args = [], fields = [] }: ImportedActor): SentState {
+  if (typeof state !== 'object' || state === null) throw new BadInputError('"state" must be an object')
+  if (version === undefined || !Number.isSafeInteger(version) || version < 0)
+    throw new BadInputError(
+      '"version" must say to which version of its class the state belongs. It is 0 for a class without one',
+    )
+  if (!Array.isArray(args)) throw new BadInputError('"args" must list the arguments of the constructor')
+  if (!Array.isArray(fields) || !fields.every((path) => typeof path === 'string' && path.includes('/')))
+    throw new BadInputError('"fields" must be as it was exported. Or leave it out')
+  try {
+    const init = args.length === 0 ? undefined : encodeUser(args, 'args')
+    return { state: encodeUser(state, 'state'), version, fields, init }
+  } catch (cause) {
+    if (!(cause instanceof UnserialisableValue)) throw cause
+    throw new BadInputError(`${cause.message}, which cannot be stored. Give plain data`, { cause })
+  }
+}
+
+/** Deletes all actors of a type whose class no host has. No owner could write tombstones, so the shards are dropped whole. */
 export async function deleteType(mesh: MeshHandle, deadLetters: DeadLetters, type: string): Promise<void> {
   checkHost(mesh, 'deleting a type')
   await mesh.catchUp()
-  const hosts = hostsOf(mesh.registry!, type)
+  const hosts = hostsOf(registryOf(mesh), type)
   if (hosts.length > 0)
     throw new BadInputError(
       `the class ${type} is still on ${hosts.join(', ')}. Start them without it, or "mesh members remove" those that are gone for good`,
     )
-  const shards = [...mesh.registry!.shards.values()].filter(({ key }) => typeOfActor(key) === type)
+  const shards = [...registryOf(mesh).shards.values()].filter(({ key }) => typeOfActor(key) === type)
   if (shards.length === 0) throw new BadInputError(`there are no actors of the type ${type}`)
-  await deadLetters.erase(type) // First, because nothing would repeat it after a crash.
+  await deadLetters.erase(type) // Before the drop, because nothing would erase them after a crash.
   const results = await Promise.all(
     shards.map(({ key: shard, epoch }) => mesh.command({ kind: 'occupy', shard, epoch, by: 'nothing' })),
   )

@@ -7,6 +7,7 @@
 //   short calls cause no commands and no moves.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { Activation } from '../activation/activation.ts'
@@ -17,11 +18,11 @@ import type { HostParts } from './residents.ts'
 const CHECK_MS = 1000
 /** A thread counts as busy for this long after its last work, because a controller's next call usually comes soon. */
 const IDLE_MS = 5000
-/** A call that follows others of a busy thread is expected to end soon, until it has run for this long. */
+/** Once a thread is busy, its next call is expected to end soon, until that call has run for this long. */
 const ROUND_MS = 10_000
 
 interface Work {
-  /** The first and the latest check that found the thread at work. */
+  /** The times of the first and of the latest check that found the thread at work. */
   readonly since: number
   readonly seenAt: number
 }
@@ -37,7 +38,7 @@ export class BusyThreads {
   readonly #soon: Debounce
   readonly #work = new WeakMap<Activation, Work>()
   #arrivals = new Map<ActorKey, { readonly epoch: number; readonly at: number }>()
-  #isTelling = false
+  #isReporting = false
   #stopped = false
 
   constructor(init: HostParts) {
@@ -55,13 +56,14 @@ export class BusyThreads {
     this.#soon.stop()
   }
 
-  /** Whether a shard of workers would soon be free to move, and the head has not suggested that for a thread that is idle. */
+  /** Whether a shard of workers may move: its calls will end soon, and all threads that the head has counted are still busy. */
   mayMove(shard: ShardEntry): boolean {
     const { residents, clock } = this.#init
     const awake = residents.awakeIn(shard)
-    const endsSoon = (activation: Activation, { runsSince, checkpoints }: PendingCall): boolean => {
-      const followsOthers = runsSince! > (this.#work.get(activation)?.since ?? Number.POSITIVE_INFINITY)
-      return !!checkpoints || clock.now() - runsSince! <= (followsOthers ? ROUND_MS : LONG_CALL_MS)
+    const endsSoon = (activation: Activation, call: PendingCall): boolean => {
+      const runsSince = must(call.runsSince, 'the start of a running call')
+      const followsOthers = runsSince > (this.#work.get(activation)?.since ?? Number.POSITIVE_INFINITY)
+      return !!call.checkpoints || clock.now() - runsSince <= (followsOthers ? ROUND_MS : LONG_CALL_MS)
     }
     return (
       this.#busyAmong(awake) >= (shard.busyThreads ?? 0) &&
@@ -84,30 +86,31 @@ export class BusyThreads {
     this.#arrivals = new Map()
     for (const shard of residents.running()) {
       if (!shard.options.isolated) continue
-      const { key, epoch, busyThreads: told = 0 } = shard
-      const arrival = arrivals.get(key)?.epoch === epoch ? arrivals.get(key)! : { epoch, at: now - CHECK_MS }
+      const { key, epoch, busyThreads: reported = 0 } = shard
+      const known = arrivals.get(key)
+      const arrival = known?.epoch === epoch ? known : { epoch, at: now - CHECK_MS }
       this.#arrivals.set(key, arrival)
       const awake = residents.awakeIn(shard)
       for (const each of awake) this.#observe(each, now)
       // A start may take longer than `IDLE_MS`, if it has to fetch a large state.
       const isArriving =
         now - arrival.at < IDLE_MS || awake.some(({ pending, live }) => !live && pending.size > 0)
-      const busyThreads = Math.max(this.#busyAmong(awake), isArriving ? told : 0) // [new-worker-counts-at-once]
-      if (busyThreads !== told) changed.push({ shard: key, epoch, busyThreads })
-      if (busyThreads + told > 0 || awake.some((each) => each.pending.size > 0 || this.#work.has(each)))
+      const busyThreads = Math.max(this.#busyAmong(awake), isArriving ? reported : 0) // [new-worker-counts-at-once]
+      if (busyThreads !== reported) changed.push({ shard: key, epoch, busyThreads })
+      if (busyThreads + reported > 0 || awake.some((each) => each.pending.size > 0 || this.#work.has(each)))
         this.look()
     }
-    if (changed.length === 0 || this.#isTelling) return
-    this.#isTelling = true
+    if (changed.length === 0 || this.#isReporting) return
+    this.#isReporting = true
     void this.#init.mesh
       .command({ kind: 'busy', boot: this.#init.boot, shards: changed })
-      .catch(() => {}) // The next check finds the same difference.
+      .catch(() => {}) // The next check finds the same difference, and reports it again.
       .finally(() => {
-        this.#isTelling = false
+        this.#isReporting = false
       })
   }
 
-  /** [short-calls-do-not-count] */
+  /** Forgets a thread at once if only one check has found it at work [short-calls-do-not-count]. */
   #observe(activation: Activation, now: number): void {
     const work = this.#work.get(activation)
     if (isAtWork(activation)) this.#work.set(activation, { since: work?.since ?? now, seenAt: now })

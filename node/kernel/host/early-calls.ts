@@ -1,11 +1,12 @@
 // Calls that are early, because their callers know a newer registry than this peer. They wait until the registry here
 // has caught up, for a limited time and within a limit in bytes.
 
+import { invariant } from '../../../mesh/invariant.ts'
 import { weightOfCall } from '../../limits/runtime-limits.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { CallFrame, Reply } from '../messages/frames.ts'
 
-/** A connected peer catches up within a heartbeat. This leaves room for a change of head. */
+/** How long a call is held. A connected peer catches up within a heartbeat, and the rest leaves room for a change of head. */
 const HOLD_MS = 2000
 
 interface EarlyCall {
@@ -27,10 +28,7 @@ export class EarlyCalls {
 
   hold(frame: CallFrame, reply: Reply): void {
     const why = 'its host does not know the actor yet'
-    if (this.#bytes >= this.#mostBytes) {
-      reply({ kind: 'retry', why })
-      return
-    }
+    if (this.#bytes >= this.#mostBytes) return reply({ kind: 'retry', why })
     const key = frame.token
     this.drop(key)
     const timer = this.#clock.setTimer(HOLD_MS, () => {
@@ -41,16 +39,13 @@ export class EarlyCalls {
     this.#bytes += weightOfCall(frame.args)
   }
 
-  has(token: string): boolean {
-    return this.#calls.has(token)
-  }
-
   drop(token: string): void {
     const call = this.#calls.get(token)
     if (call === undefined) return
     call.timer.cancel()
     this.#bytes -= weightOfCall(call.frame.args)
     this.#calls.delete(token)
+    invariant(this.#bytes >= 0, 'a held call is subtracted from the held bytes only once')
   }
 
   /** Routes every held call again. Calls that are still early are held again. */

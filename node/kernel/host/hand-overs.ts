@@ -1,8 +1,6 @@
 // Hands over the shards that the registry wants elsewhere: their actors leave, and `handedOver` is repeated to whoever is head
 // until the registry shows it [seal-or-hand-over]. Actors that sleep stay where they are, in the shard's segments.
 //
-// - [serve-until-head-answers] A moving shard serves until the head answers. The link may work in one direction only, and a
-//   shard whose hand-over does not reach the head gets no new owner.
 // - [bounded-drain] A shard's actors leave together, once no call runs (drain.ts). Calls that outlast `PATIENCE_MS` are
 //   interrupted, and run again at the next owner. A move that only spreads workers waits for their calls instead.
 // - [no-wait-for-ownerless] A shard does not wait for a call that needs an actor which no peer can run. When the last host
@@ -10,10 +8,12 @@
 // - [few-shards-at-a-time] Shards with many awake actors take turns, and serve until theirs has come. By then, the replicas
 //   have inventoried the open journal, so the next owner finds each actor at once.
 
-import { type ActorKey, isHashed, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import { type ActorKey, isHashed, type LogKey } from '../../../mesh/ids.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
 import { awaitsOlderClass, downgradeTarget } from '../../../mesh/registry/migrations.ts'
 import type { ShardEntry, ShardEpoch } from '../../../mesh/registry/types.ts'
+import { registryOf } from '../../driver/mesh-handle.ts'
 import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
 import { Batches } from '../../scheduling/command-batches.ts'
 import type { Departure } from '../activation/activation.ts'
@@ -25,23 +25,23 @@ import type { HostParts } from './residents.ts'
 
 /** How long a hashed shard waits for its long calls. A leaving peer uses its own deadline instead. */
 const PATIENCE_MS = 10_000
-/** For calls that still run when the whole shard stops. All its callers wait meanwhile. */
+/** How long calls may go on once the shard is shut. It is short, because all callers of the shard wait meanwhile. */
 const LAST_CALLS_MS = 1000
-/** A hand-over fails if the head does not answer. */
-const AGAIN_MS = 1000
+/** The pause after a hand-over has failed, usually because the head did not answer. */
+const RETRY_MS = 1000
 const LOOK_MS = 20
-/** Ending this many actors takes some tens of milliseconds. */
+/** The size of a full turn. Ending this many actors takes some tens of milliseconds. */
 const ACTORS_AT_A_TIME = 500
 /**
  * Slow start: the next owner has often just begun, with no open journal and no optimised code. So the first turn is small,
- * each grows by a share of the one before, and a pause follows them.
+ * each turn grows by a share of all earlier ones, and a pause follows it until turns have their full size.
  */
 const FIRST_ACTORS = 48
 const GROWTH = 0.25
 const WARM_UP_MS = 100
-/** A shard that takes longer is waiting for something else, and holds up no others. */
+/** A turn ends after this long. A shard that takes longer is waiting for something else, and must not hold up the others. */
 const TURN_MS = 250
-/** A journal with fewer blocks is inventoried within a round trip. */
+/** A journal with fewer blocks is inventoried within a round trip, so its replicas need no notice. */
 const FEW_BLOCKS = 64
 const INVENTORY_MS = 3000
 
@@ -55,18 +55,18 @@ export class HandOvers {
   deadline: number | undefined
   readonly #init: HostParts
   readonly #underWay = new Set<string>()
-  /** By shard: the epoch in which it moves only to spread its workers. */
-  readonly #optional = new Map<ActorKey, number>()
+  /** By shard: the epoch in which it moves only to spread its workers. Such a move interrupts no call. */
+  readonly #gentleMoves = new Map<ActorKey, number>()
   readonly #batches: Batches<LogKey, HandedOver>
   /** One round trip to the head, shared by all moving shards. */
-  #answered: Promise<unknown> | undefined
-  /** By open journal, while its replicas inventory it. */
+  #headRoundTrip: Promise<unknown> | undefined
+  /** By open journal: the requests that make its replicas inventory it, while they are under way. */
   readonly #inventorying = new Map<LogKey, Promise<unknown>>()
-  /** The awake actors of the shards that have their turn. */
-  #ending = 0
-  /** Those that have had it, since the last time when no shard was moving. */
-  #ended = 0
-  /** The longest run that a leaving peer has waited for. The last turn has to leave that much time. */
+  /** The number of awake actors in the shards that have their turn. */
+  #actorsInTurn = 0
+  /** The number of actors whose turn is over, since the last time when no shard was moving. */
+  #actorsMoved = 0
+  /** The longest call that a leaving peer has waited for. The last turn has to begin that long before the deadline. */
   #longestMs = 0
   readonly #turnEnded: Signal
 
@@ -76,51 +76,53 @@ export class HandOvers {
     this.#batches = new Batches(init.clock, (journal, items) => this.#report(journal, items))
   }
 
-  /** Idempotent for each epoch of the shard. */
+  /** Hands the shard over, and retries until it is gone. Does nothing if that is already under way for the shard's epoch. */
   async add(shard: ShardEntry): Promise<void> {
     const key = tenureKey(shard.key, shard.epoch)
     if (this.#underWay.has(key)) return
-    if (this.#underWay.add(key).size === 1) this.#ended = 0
+    if (this.#underWay.add(key).size === 1) this.#actorsMoved = 0
     while (this.#isPending(shard))
       await this.#handOverInTurn(shard).catch(() =>
-        this.#isPending(shard) ? sleep(this.#init.clock, AGAIN_MS) : undefined,
+        this.#isPending(shard) ? sleep(this.#init.clock, RETRY_MS) : undefined,
       )
     this.#underWay.delete(key)
     this.#init.drains.delete(key)
-    if (this.#optional.get(shard.key) === shard.epoch) this.#optional.delete(shard.key)
+    if (this.#gentleMoves.get(shard.key) === shard.epoch) this.#gentleMoves.delete(shard.key)
   }
 
   /** The shard's next move interrupts no call, unless this peer leaves [bounded-drain]. */
   spareCalls({ key, epoch }: ShardEntry): void {
-    this.#optional.set(key, epoch)
+    this.#gentleMoves.set(key, epoch)
   }
 
   stop(): void {
     this.#batches.stop()
   }
 
-  /** [few-shards-at-a-time] */
+  /** Waits for the shard's turn, so that the next owner is not flooded with starts [few-shards-at-a-time]. */
   async #handOverInTurn(shard: ShardEntry): Promise<void> {
     const { residents, clock } = this.#init
     await this.#prepareReplicas(shard)
-    await this.#headAnswers() // [serve-until-head-answers]
+    // The shard serves until the head answers. Over a link that works in one direction only, it would stop and get no new owner.
+    await this.#headAnswers()
     const size = residents.awakeIn(shard).length
-    while (this.#ending > 0 && this.#ending + size > this.#turnSize) await this.#turnEnded.wait(TURN_MS)
-    this.#ending += size
+    while (this.#actorsInTurn > 0 && this.#actorsInTurn + size > this.#turnSize)
+      await this.#turnEnded.wait(TURN_MS)
+    this.#actorsInTurn += size
     const handedOver = this.#drainAndHandOver(shard)
     await within(clock, handedOver, TURN_MS, undefined).catch(() => {})
     if (this.#turnSize < ACTORS_AT_A_TIME) await sleep(clock, WARM_UP_MS)
-    this.#ending -= size
-    this.#ended += size
+    this.#actorsInTurn -= size
+    this.#actorsMoved += size
     this.#turnEnded.raise()
     await handedOver
   }
 
-  /** In actors. Turns are larger if they would not all fit before the deadline otherwise. */
+  /** The number of actors in a turn. It is raised if the remaining turns would not fit before the deadline. */
   get #turnSize(): number {
     const turnsLeft = (this.#leftMs - this.#longestMs) / (2 * TURN_MS)
     if (turnsLeft <= 1) return Number.POSITIVE_INFINITY
-    const wanted = Math.min(ACTORS_AT_A_TIME, FIRST_ACTORS + GROWTH * this.#ended)
+    const wanted = Math.min(ACTORS_AT_A_TIME, FIRST_ACTORS + GROWTH * this.#actorsMoved)
     return Math.max(wanted, this.#init.residents.awake.size / turnsLeft)
   }
 
@@ -128,11 +130,11 @@ export class HandOvers {
     return (this.deadline ?? Number.POSITIVE_INFINITY) - this.#init.clock.now()
   }
 
-  /** A replica has to read all headers of a journal for its due times. Nothing depends on the answers. */
+  /** Makes the replicas inventory the open journal, by asking for due times, which need all headers. Ignores the answers. */
   #prepareReplicas({ options }: ShardEntry): Promise<unknown> | undefined {
     const { mesh, boot, journals } = this.#init
-    const open = mesh
-      .registry!.journals.recent()
+    const open = registryOf(mesh)
+      .journals.recent()
       .findLast(
         (each) => each.boot === boot && each.status.kind === 'open' && sameClass(each.class, options.class),
       )
@@ -161,7 +163,7 @@ export class HandOvers {
     const { residents, observers, mesh, clock } = this.#init
     const older = this.#downgradeOf(shard)
     const departure: Departure = {
-      reason: mesh.registry!.peers.get(mesh.self)?.leaving ? 'leaving' : 'moving',
+      reason: registryOf(mesh).peers.get(mesh.self)?.leaving ? 'leaving' : 'moving',
       isHandOver: true,
     }
     await Promise.all(residents.awakeIn(shard).map(({ live }) => live?.finishCompanions()))
@@ -180,30 +182,29 @@ export class HandOvers {
     await this.#handOver(shard, older === this.#downgradeOf(shard) ? older : undefined)
   }
 
-  /** [bounded-drain]. Resolves with true if the time is over. */
+  /** Waits until no call runs in the hashed shard [bounded-drain]. Resolves with true if the deadline has come first. */
   async #drain(shard: ShardEntry): Promise<boolean> {
     const { residents, drains, mesh, clock } = this.#init
-    const drain = new Drain(clock, (actor) => mesh.registry!.shards.of(actor)?.status.kind === 'moving')
-    const isOptional = this.#optional.get(shard.key) === shard.epoch
-    const patientUntil = isOptional ? Number.POSITIVE_INFINITY : clock.now() + PATIENCE_MS
+    const drain = new Drain(clock, (actor) => registryOf(mesh).shards.of(actor)?.status.kind === 'moving')
+    const isGentle = this.#gentleMoves.get(shard.key) === shard.epoch
+    const patientUntil = isGentle ? Number.POSITIVE_INFINITY : clock.now() + PATIENCE_MS
     drains.set(tenureKey(shard.key, shard.epoch), drain)
-    // Short calls that pass the hold may never cease.
+    // Some short calls may still begin, and might never cease. So the loop also ends when no call has been slow for a while.
     for (let slowAt = clock.now(); clock.now() - slowAt < 2 * LONG_CALL_MS; await sleep(clock, LOOK_MS)) {
       const awake = residents.awakeIn(shard)
       const runs = awake.flatMap(({ pending, info }) =>
         pending
           .running()
           .filter((call) => !call.awaitsMove && !this.#needsOwnerless(call))
-          .filter(
-            ({ frame, runsSince }) => !info.readOnly.has(frame.method) || drain.leftForRead(runsSince!) > 0,
-          )
-          .map(({ frame, runsSince }) => [frame.actor, clock.now() - runsSince!] as const),
+          .map(({ frame, runsSince }) => ({ frame, since: must(runsSince, 'the start of a running call') }))
+          .filter(({ frame, since }) => !info.readOnly.has(frame.method) || drain.leftForRead(since) > 0)
+          .map(({ frame, since }) => [frame.actor, clock.now() - since] as const),
       )
       if (runs.length === 0) break
       const deadline = this.deadline ?? patientUntil
       if (clock.now() >= deadline) return true
       if (runs.some(([, forMs]) => forMs > LONG_CALL_MS)) slowAt = clock.now()
-      // No haste could save another run that takes longer than the time that is left.
+      // Ignore a call that is longer than the time left, because no earlier turn could save another one like it.
       for (const [, forMs] of this.deadline === undefined ? [] : runs)
         if (forMs < this.#leftMs) this.#longestMs = Math.max(this.#longestMs, forMs)
       drain.observe(runs, deadline)
@@ -212,7 +213,7 @@ export class HandOvers {
     return false
   }
 
-  /** The same for a dedicated shard, which has no other actors to hold up. */
+  /** Like `#drain`, for a dedicated shard. It holds up no other actors, so only the deadline of a leave ends the wait. */
   async #awaitOnlyActor(shard: ShardEntry, departure: Departure): Promise<boolean> {
     const { residents, clock } = this.#init
     const [actor] = residents.awakeIn(shard)
@@ -226,7 +227,7 @@ export class HandOvers {
     return actor.live !== undefined
   }
 
-  /** [no-wait-for-ownerless], also by way of other actors here. Only a leaving peer is in such a hurry. */
+  /** In a leave: whether the call awaits an actor that no peer can run, even by way of others [no-wait-for-ownerless]. */
   #needsOwnerless({ waits }: PendingCall, seen = new Set<ActorKey>()): boolean {
     const { residents, mesh } = this.#init
     if (this.deadline === undefined || waits === undefined) return false
@@ -238,43 +239,40 @@ export class HandOvers {
     })
   }
 
-  /** [downgrade-is-final]. The version that the shard needs once its actors have left, if that is an older one. */
+  /** The older version with which the shard is handed over after a downgrade [downgrade-is-final]. Otherwise undefined. */
   #downgradeOf({ key }: ShardEntry): number | undefined {
-    const { mesh, types } = this.#init
-    const { name, version } = types.find(typeOfActor(key))!
-    const shard = mesh.registry!.shards.get(key)
-    const isOver = shard !== undefined && awaitsOlderClass(mesh.registry!, shard, version)
-    return isOver ? downgradeTarget(mesh.registry!, name, version) : undefined
+    const registry = registryOf(this.#init.mesh)
+    const { name, version } = this.#init.residents.typeOf(key)
+    const shard = registry.shards.get(key)
+    const isOver = shard !== undefined && awaitsOlderClass(registry, shard, version)
+    return isOver ? downgradeTarget(registry, name, version) : undefined
   }
 
   async #handOver(shard: ShardEntry, version: number | undefined): Promise<void> {
-    const { journals, clock } = this.#init
+    const { journals, residents, clock } = this.#init
+    const { key, epoch } = shard
     const backoff = new Backoff(100, 2000)
-    await journals.deletions.underWay // [deletion-is-reported]
+    await journals.deletionReport // Or the head might never start an erasure [deletion-is-reported].
     while (this.#isPending(shard)) {
+      invariant(!residents.isOpen(shard), 'a shard is shut before it is handed over')
       const { key: journal } = await journals.current(shard.options.class)
-      // Older journals become its segments only when they are closed.
-      if (!journals.olderAreClosed(journal)) {
+      const length = journals.acknowledged(journal) // Undefined if this boot has ended meanwhile.
+      // The next owner would miss the records in an older journal, which becomes a segment of the shard only when it is closed.
+      if (!journals.olderAreClosed(journal) || length === undefined) {
         await sleep(clock, LOOK_MS)
         continue
       }
-      const length = journals.acknowledged(journal)!
-      const handedOver = {
-        shard: shard.key,
-        epoch: shard.epoch,
-        length,
-        ...(version !== undefined && { version }),
-      }
+      const handedOver = { shard: key, epoch, length, ...(version !== undefined && { version }) }
       await this.#batches.add(journal, handedOver).catch(() => {}) // The loop retries until there is a head.
       if (this.#isPending(shard)) await sleep(clock, backoff.next())
     }
   }
 
   #headAnswers(): Promise<unknown> {
-    this.#answered ??= this.#init.mesh.command({ kind: 'noop' }).finally(() => {
-      this.#answered = undefined
+    this.#headRoundTrip ??= this.#init.mesh.command({ kind: 'noop' }).finally(() => {
+      this.#headRoundTrip = undefined
     })
-    return this.#answered
+    return this.#headRoundTrip
   }
 
   async #report(journal: LogKey, items: readonly HandedOver[]): Promise<void> {

@@ -1,5 +1,5 @@
-// The hooks through which a module takes part in hosting actors. `Module.host` in ../module.ts makes a `HostModule` for each boot.
-// To hear what happens to single actors, a module adds observers (../activation/observers.ts).
+// The hooks through which a module takes part in hosting actors. `Module.host` makes a `HostModule` for each boot.
+// To hear what happens to single actors, a module adds observers (../activation/observers.ts). ../module.ts lists all hooks.
 
 import type { Due } from '../storage/inventory/cold-segment-inventory.ts'
 import type { Resident } from './residents.ts'
@@ -10,14 +10,14 @@ export type ReadDue = (after: Due, limit: number) => Promise<readonly Due[]>
 export interface HostModule {
   /** The module wakes no actor before this time of the wall clock. A test mesh moves its clock no further. */
   readonly wakesAt?: number
-  /** The host has looked through a changed registry, and has dropped the actors of the shards that it has lost. */
+  /** The host has followed a change of the registry, and has dropped the actors of the shards that it has lost. */
   shardsChanged?(): void
   /**
-   * A former owner has left a segment whose actors may sleep with `hasWaitingWork`. `read` lists those under the time `NEVER`.
-   * Workflows start each of them once, because the code here may be newer.
+   * A former owner has left a segment whose actors may sleep with `hasWaitingWork`. `read` lists them under the time `NEVER`.
+   * Workflows, for example, start each of those actors once, because the code here may be newer.
    */
   inherited?(read: ReadDue): void
-  /** A compaction or a conversion has given the actor a new record, so `inherited` would miss it. `resident` is from before that. */
+  /** Compaction or a conversion has given the actor a new record, so `inherited` would miss it. `resident` has the old record. */
   rewritten?(resident: Pick<Resident, 'key' | 'newest' | 'shard'>): void
   /** The peer leaves, closes or is fenced, so wake no more actors. */
   stopWaking?(): void

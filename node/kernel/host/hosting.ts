@@ -23,7 +23,7 @@ import type { ActorEntry } from '../type/actor-entry.ts'
 import { Host, type HostedModule } from './host.ts'
 import type { HostInit } from './residents.ts'
 
-/** What outlasts a boot. */
+/** The parts that outlast a boot, and that each new host gets. */
 export interface PeerParts
   extends Pick<
     HostInit,
@@ -83,15 +83,7 @@ export function makeHosting(init: HostingInit): Hosting {
     restored: boolean,
   ): Context =>
     new Context(
-      {
-        meshId: firstMeshId(init),
-        key,
-        peer: mesh.self,
-        boot,
-        restarts,
-        restored,
-        epoch,
-      },
+      { meshId: firstMeshId(init), key, peer: mesh.self, boot, restarts, restored, epoch },
       init.reachable,
     )
   const wakeUps = new WakeUps(

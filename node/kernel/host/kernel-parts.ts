@@ -1,4 +1,4 @@
-// The parts of a kernel that its modules use. It lasts through all boots of its peer.
+// The parts of a kernel that its modules use. Unlike a `Hosting`, they last through all boots of the peer.
 
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import type { CallServices } from '../call/call-services.ts'

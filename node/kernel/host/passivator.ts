@@ -1,6 +1,6 @@
 // Chooses actors to passivate: those past their idle timeout, and the least recently used when memory is short (ADR 0057).
+// An actor's *weight* is its estimated memory. All weights add up to at most `actorBytes`, unless the actors cannot leave.
 //
-// - [actors-within-budget] The weights of the awake actors add up to at most `actorBytes`, unless they cannot leave.
 // - [one-giant-stays] No actor counts for the whole limit. Otherwise a state beyond it would be loaded for every call.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
@@ -12,32 +12,32 @@ import { rememberedBytes } from '../activation/answered-calls.ts'
 import { Lru } from '../storage/read/lru.ts'
 import type { HostParts } from './residents.ts'
 
-/** A check of 10,000 actors takes a millisecond, which does not matter at this interval. */
+/** The longest interval between two checks for idle actors. A check of 10,000 actors takes a millisecond. */
 const IDLE_LOOK_MOST_MS = 30_000
-/** While calls come, memory is looked at this often. */
+/** While calls come, the weight of the awake actors is checked this often. */
 const ROOM_LOOK_MS = 100
-/** Actors that are looked at in one round of the event loop, plus one for each that has woken since the last round. */
+/** `#makeRoom` checks this many actors per round of the event loop, plus one for each that has woken since the last round. */
 const STEP = 16
-/** Objects take about this many times the bytes of their encoding: texts less, and tiny objects more. */
+/** Decoded objects take about this many times the bytes of their encoding. Strings take less, and tiny objects more. */
 const DECODED = 3
-/** A thread takes 30 MB. They are outside the heap, so the budget's room for garbage covers the rest. */
+/** The weight of a worker. Its thread takes 30 MB, but outside the heap, so the budget's room for garbage covers the rest. */
 const THREAD_BYTES = 6 * 1024 * 1024
-/** Without their arguments and results (bench/waiting.ts): a stored alarm, send, workflow or step… */
+/** The weight of a stored alarm, send, workflow or step, without its arguments and result (bench/waiting.ts). */
 const TASK_BYTES = 700
-/** …and the delivery of the sends to one target. */
+/** The weight of the running delivery of an actor's sends to one target. */
 const LINE_BYTES = 7000
-/** [one-giant-stays] */
+/** One actor counts for at most this share of `actorBytes` [one-giant-stays]. */
 const GIANT_SHARE = 0.75
-/** The idle timeout of a small actor in a crowd. It grows with the weight, as the cost of waking does. */
+/** A small actor's idle timeout while more than `limits.crowd` are awake. It grows with the weight, like the cost of waking. */
 const CROWD_IDLE_MS = 2000
-/** Weights miss the fields outside of states, and the app's own objects. So beyond this share of V8's limit… */
+/** The heap counts as full beyond this share of V8's limit. Weights miss fields outside of states, and the app's objects. */
 const FULL_HEAP = 0.6
-/** …each look keeps only this share of the weight, and the actors that were used since the look before. */
+/** With a full heap, each check keeps only this share of the weight, and the actors that were used since the check before. */
 const KEPT_OF_FULL_HEAP = 0.75
 
 const addBytes = (sum: number, { bytes = 0 }: Companion): number => sum + bytes
 
-/** About the memory that an awake actor takes, in bytes. */
+/** The estimated memory of an awake actor, in bytes. */
 function weightOf({ info, live, log: { now: log } }: Activation): number {
   const fixed = info.isolation === undefined ? ACTOR_BYTES : THREAD_BYTES
   if (log === undefined) return fixed
@@ -69,7 +69,7 @@ export class Passivator implements ActivationUse {
     return this.#lru.weight
   }
 
-  /** That of a small actor if it is not awake. */
+  /** The actor's weight. An actor that is not awake counts as a small one. */
   weightOf(key: ActorKey): number {
     const activation = this.#init.residents.awake.get(key)
     return activation ? weightOf(activation) : ACTOR_BYTES
@@ -94,7 +94,7 @@ export class Passivator implements ActivationUse {
     this.#room.stop()
   }
 
-  /** Thousands of actors may fall idle together [calls-come-first]. */
+  /** Thousands of actors may fall idle together, so each passivation spends background budget [calls-come-first]. */
   async #endIdle(): Promise<void> {
     const { mesh, residents } = this.#init
     for (const activation of [...residents.awake.values()]) {
@@ -106,7 +106,7 @@ export class Passivator implements ActivationUse {
     if (residents.awake.size > 0) this.#idle.ask()
   }
 
-  /** Looks at each actor at most once, the least recently used first. */
+  /** Passivates actors until the rest fit. Checks each actor at most once, the least recently used first. */
   async #makeRoom(): Promise<void> {
     if (this.#isMakingRoom) return
     const { limits, clock, heapUsed, slicing } = this.#init
@@ -121,24 +121,24 @@ export class Passivator implements ActivationUse {
       left = STEP + Math.max(0, lru.size - size)
     }
     this.#isMakingRoom = false
-    // Busy actors may be idle by then.
+    // Check again soon, because the actors that were too busy to leave may be idle by then.
     if (!this.#stopped && (lru.weight > limits.actorBytes || lru.size > limits.crowd)) this.#room.ask()
   }
 
-  /** False if neither it nor any newer one has to leave. */
+  /** Passivates the least recently used actor if necessary. False if neither that actor nor any newer one has to leave. */
   #lookAtOldest(now: number, forHeap: number): boolean {
     const { limits } = this.#init
     const { oldest, weight, size } = this.#lru
     if (oldest === undefined || oldest.usedAt >= now) return false
     const { item: activation, usedAt } = oldest
-    const isShort = weight > limits.actorBytes || (weight > forHeap && now - usedAt > ROOM_LOOK_MS) // [actors-within-budget]
+    const isShort = weight > limits.actorBytes || (weight > forHeap && now - usedAt > ROOM_LOOK_MS)
     const isCrowded = size > limits.crowd && now - usedAt >= CROWD_IDLE_MS
     if (!isShort && !isCrowded) return false
     const idleMs = CROWD_IDLE_MS * Math.floor(weightOf(activation) / ACTOR_BYTES)
     const isIdle = activation.info.idleMs === undefined && now - activation.pending.usedAt >= idleMs
     if (isShort || isIdle) activation.passivate(true)
     if (isShort) for (const companion of activation.live?.companions ?? []) companion.shed?.()
-    // One that stays goes to the end, so that it hides no others.
+    // An actor that stays becomes the newest, or the next check would find it again and never reach the others.
     if (this.#lru.oldest === oldest) this.used(activation)
     return true
   }

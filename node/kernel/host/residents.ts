@@ -9,10 +9,12 @@
 
 import { linksOf } from '../../../checkpoint/records/links.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
+import type { PreparedEntry } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
-import { invariant } from '../../../mesh/invariant.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
 import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
+import { registryOf } from '../../driver/mesh-handle.ts'
 import { Activation, type ActivationInit } from '../activation/activation.ts'
 import type { HostServices } from '../activation/services.ts'
 import { type Answer, MOVED } from '../messages/frames.ts'
@@ -22,18 +24,19 @@ import { type Newest, newestOf } from '../storage/read/restore.ts'
 import type { WakeUps } from '../task-queue/alarm-clock.ts'
 import { entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import type { ActorTypes } from '../type/known-types.ts'
+import type { TypeInfo } from '../type/type-info.ts'
 
 export interface HostInit extends HostServices {
   readonly boot: BootId
   readonly types: ActorTypes
   readonly wakeUps: WakeUps
-  /** Whether the inventory on disk has that cold segment. */
+  /** Whether the inventory on disk has the names of this cold segment. */
   readonly isOnDisk: (journal: LogKey) => boolean
   /** The share of the heap that is in use, from 0 to 1. */
   readonly heapUsed: () => number
 }
 
-/** For the parts of a host that work in the background. */
+/** What the parts of a host share, including those of modules. */
 export interface HostParts extends HostInit {
   readonly residents: Residents
 }
@@ -44,16 +47,16 @@ export interface ResidentsDelegate extends Pick<ActivationInit, 'standIn' | 'use
   deleted(): void
 }
 
-/** One shard during one epoch. */
+/** What this host has in memory of one shard during one epoch. */
 interface Tenure {
   readonly epoch: number
   readonly awake: Map<ActorKey, Activation>
   readonly passive: Map<ActorKey, Passive>
-  /** Each promise resolves when its name is free again [one-activation]. */
+  /** The names that `rewrite` has locked. Each promise resolves when its name is free again [one-activation]. */
   readonly locked: Map<ActorKey, Promise<void>>
-  /** The shard's accepted losses that memory has followed. */
+  /** The shard's count of accepted data losses, as `#followLosses` last saw it. */
   losses: number | undefined
-  /** Its hand-over has begun, so no name comes into memory any more. */
+  /** The shard's hand-over has begun, so no name comes into memory any more. */
   isShut: boolean
   /** See {@link Residents.arrivedAt}. It is 0 for a shard that has come without records. */
   arrivedAt: number | undefined
@@ -84,6 +87,11 @@ export class Residents {
     return shard?.owner === this.#init.boot && !this.#stopped ? shard : undefined
   }
 
+  /** The class of an actor or shard that this boot owns. The head gives a shard only to a peer that has the class. */
+  typeOf(key: ActorKey): TypeInfo {
+    return must(this.#init.types.find(typeOfActor(key)), 'the class of a hosted actor')
+  }
+
   /** The shards of this boot that are not moving. */
   running(): readonly ShardEntry[] {
     const all = [...(this.#init.mesh.registry?.shards.values() ?? [])]
@@ -93,16 +101,16 @@ export class Residents {
   }
 
   awakeIn(shard: ShardEntry): readonly Activation[] {
-    return [...(this.#known(shard)?.awake.values() ?? [])]
+    return [...(this.#findTenure(shard)?.awake.values() ?? [])]
   }
 
   /** All names of the shard that memory has. */
   namesIn(shard: ShardEntry): readonly ActorKey[] {
-    const tenure = this.#known(shard)
+    const tenure = this.#findTenure(shard)
     return tenure ? [...new Set([...tenure.awake.keys(), ...tenure.passive.keys()])] : []
   }
 
-  /** The names in memory that have work in a section of their task queues. */
+  /** The names in memory that have work in a module's section of their task queue, such as a waiting workflow. */
   *withSections(): Generator<ActorKey> {
     for (const { awake, passive } of this.#tenures.values()) {
       for (const [key, { log }] of awake) if (log.now?.taskQueue.sections.size) yield key
@@ -111,8 +119,8 @@ export class Residents {
   }
 
   /**
-   * A stamp that is no lower than those of the shard's former owners. Call it only after the name was looked up, because this
-   * peer then knows their stamps [stamps-follow-causes].
+   * A stamp that is no lower than any stamp of the shard's former owners. Call this only after a lookup of the name, because
+   * the lookup is how this peer learns those stamps [stamps-follow-causes].
    */
   arrivedAt(key: ActorKey): number {
     const [shard, { stamps }] = [this.shardOf(key), this.#init.mesh]
@@ -128,10 +136,10 @@ export class Residents {
 
   /** Resolves when the names of the shard that are locked now are free. */
   async unlocked(shard: ShardEntry): Promise<void> {
-    await Promise.all(this.#known(shard)?.locked.values() ?? [])
+    await Promise.all(this.#findTenure(shard)?.locked.values() ?? [])
   }
 
-  /** Locks a name without an activation while `write` gives it a new last record. Resolves with whether it has. */
+  /** Locks a name that has no activation while `write` gives it a new last record. Resolves with false if no record was added. */
   async rewrite(
     { key, shard }: Pick<Resident, 'key' | 'shard'>,
     write: () => Promise<Rewritten | undefined>,
@@ -143,6 +151,7 @@ export class Residents {
     try {
       const record = await write()
       if (record === undefined || this.#tenures.get(shard.key) !== tenure) return false
+      invariant(record.epoch === tenure.epoch, 'a copy is written in the current epoch of its shard')
       this.#remember(tenure, key, record)
       this.#setWakeUp(key, record.wakeAt)
       return true
@@ -153,24 +162,24 @@ export class Residents {
   }
 
   isOpen(shard: ShardEntry): boolean {
-    return shard.status.kind === 'running' || this.#known(shard)?.isShut !== true
+    return shard.status.kind === 'running' || this.#findTenure(shard)?.isShut !== true
   }
 
-  /** [memory-has-own-records] */
+  /** Whether memory has all names of the segment, so that a lookup need not read it [memory-has-own-records]. */
   isInMemory({ journal, epoch }: Segment, shard: ShardEntry): boolean {
     return epoch === shard.epoch && this.hasNamesOf(journal)
   }
 
-  /** The same for all segments in that journal that are from their shard's current epoch. */
+  /** Like {@link isInMemory}, for all segments in `journal` that are from their shard's current epoch. */
   hasNamesOf(journal: LogKey): boolean {
     return (
       this.#journals.get(journal) ?? this.#init.mesh.registry?.journals.get(journal)?.boot === this.#init.boot
     )
   }
 
-  /** Undefined if only a lookup can tell. */
+  /** What memory knows of the name. Undefined if only a lookup in the segments can tell. */
   inMemory(key: ActorKey, shard = this.shardOf(key)): Resident | undefined {
-    const tenure = shard && this.#known(shard)
+    const tenure = shard && this.#findTenure(shard)
     if (shard === undefined || tenure === undefined) return undefined
     const [activation, passive] = [tenure.awake.get(key), tenure.passive.get(key)]
     if (!activation?.log.isLoaded)
@@ -181,51 +190,83 @@ export class Residents {
     return { key, shard, activation, last, journal, newest, written: last?.written }
   }
 
-  /** Runs `work` as soon as the name is known. Rejects if it cannot be looked up, or its shard is not here. */
+  /** Looks the name up if necessary, and passes it to `work`. Rejects if a segment is unreadable, or the shard is not here. */
   async with<Result>(key: ActorKey, work: (resident: Resident) => Result | Promise<Result>): Promise<Result> {
     let found: { readonly shard: ShardEntry; readonly newest: Newest | undefined } | undefined
     for (;;) {
       const shard = this.shardOf(key)
       if (shard === undefined) throw new MeshUnavailableError(`${key} is not hosted here`)
-      const locked = this.#known(shard)?.locked.get(key)
+      const locked = this.#findTenure(shard)?.locked.get(key)
       if (locked !== undefined) {
         await locked
         continue
       }
       const resident = this.inMemory(key, shard)
       if (resident !== undefined) return work(resident)
-      // A record that was written during the lookup is in memory, or its journal has become a segment.
+      // The lookup holds only if the segments are unchanged. A record written meanwhile is in memory, or in a new segment.
       if (found?.shard.segments === shard.segments) {
         const { newest } = found
-        const activation = this.#known(shard)?.awake.get(key)
-        return work({
-          key,
-          shard,
-          activation,
-          last: newest,
-          journal: newest?.journal,
-          newest,
-          written: newest,
-        })
+        const activation = this.#findTenure(shard)?.awake.get(key)
+        const journal = newest?.journal
+        return work({ key, shard, activation, last: newest, journal, newest, written: newest })
       }
       try {
         const unread = shard.segments.filter((segment) => !this.isInMemory(segment, shard))
         found = { shard, newest: await newestOf(this.#init.reader, key, unread, shard) }
       } catch (error) {
-        // A segment that was dropped meanwhile may be gone, and is not needed.
+        // If the segments have changed, look again: the unreadable one may have been dropped.
         if (this.shardOf(key)?.segments === shard.segments) throw error
       }
     }
   }
 
-  /** [one-activation]. The caller has to send it an event at once. `newest` saves it a lookup. */
+  /**
+   * Like {@link with}, but first waits for the outcome of a transaction that the actor has prepared, if `counts` says so. Only an
+   * actor that was awake at its last owner can be prepared, and is loaded. After `patienceMs`, `work` gets the prepared actor.
+   */
+  async withResolved<Result>(
+    key: ActorKey,
+    counts: (prepared: PreparedEntry) => boolean,
+    work: (resident: Resident) => Result | Promise<Result>,
+    patienceMs?: number,
+  ): Promise<Result> {
+    const { clock } = this.#init
+    const again = Symbol('again')
+    const until = patienceMs === undefined ? undefined : clock.now() + patienceMs
+    for (let mayLoad = true; ; mayLoad = false) {
+      const result = await this.with<Result | typeof again>(key, (resident) => {
+        const { activation, newest, shard } = resident
+        const prepared = activation?.log.now?.taskQueue.prepared
+        const isUnknown = !activation?.log.isLoaded && newest !== undefined && newest.wakeAt === undefined
+        const leftMs = until === undefined ? undefined : Math.max(0, until - clock.now())
+        if (prepared ? !counts(prepared) || leftMs === 0 : !(isUnknown && mayLoad)) return work(resident)
+        // A move waits for a prepared actor. So a caller with `patienceMs`, such as an index, must not wait for that move.
+        const isStaying = this.isOpen(shard) || (prepared && leftMs !== undefined)
+        if (!isStaying) throw new MeshUnavailableError(`${key} is moving`)
+        return (activation ?? this.activationOf(resident)).resolved(leftMs).then(() => again)
+      })
+      if (result !== again) return result
+    }
+  }
+
+  /** Like {@link with}, but waits for a transaction as a read does [reads-wait-for-outcome]. */
+  withSettled<Result>(
+    key: ActorKey,
+    work: (resident: Resident) => Result | Promise<Result>,
+  ): Promise<Result> {
+    const branch = this.#awake.get(key)?.branch
+    const go = () => this.withResolved(key, () => true, work)
+    return branch?.isVoting ? branch.ended.then(go) : go() // A primary votes without a prepared entry.
+  }
+
+  /** Finds or makes the name's only activation [one-activation]. The caller must use it at once. `newest` saves a lookup. */
   activationOf({ key, shard, newest }: Pick<Resident, 'key' | 'shard' | 'newest'>): Activation {
     const tenure = this.#tenureOf(shard)
     const known = tenure.awake.get(key)
     if (known !== undefined) return known
     const hints = newest ? [newest] : []
     const activation = new Activation(entryIn(shard, key, NO_INCARNATION), {
-      info: this.#init.types.find(typeOfActor(key))!,
+      info: this.typeOf(key),
       services: this.#init,
       find: async () => hints.pop() ?? this.with(key, (found) => found.newest ?? tenure.passive.get(key)),
       modules: this.#delegate.modules,
@@ -239,8 +280,8 @@ export class Residents {
   }
 
   /**
-   * Starts the actor for its alarms or workflows. Resolves when it serves, or will not. In a paused mesh it only loads an
-   * actor whose record does not say what it was doing, or says 0, because it may have sends [pause-splits-no-work].
+   * Starts the actor for its stored work. Resolves when it serves, or cannot. A paused mesh only loads the actor, and only if
+   * its `wakeAt` is missing or 0, because it may have sends that have to go on [pause-splits-no-work].
    */
   async wake(resident: Pick<Resident, 'key' | 'shard' | 'newest'>): Promise<void> {
     const { key, shard, newest } = resident
@@ -249,16 +290,18 @@ export class Residents {
     else if (newest !== undefined && !newest.wakeAt)
       await this.activationOf(resident)
         .resolved()
-        .catch(() => {}) // It has left.
+        .catch(() => {}) // The actor has left.
   }
 
-  /** Drops what the registry has taken away, and what the inventory on disk has by now. */
+  /** Drops the shards that this boot has lost, and the positions of sleeping actors that the inventory on disk has by now. */
   follow(): void {
     const { mesh, boot, isOnDisk, taskQueue } = this.#init
-    const { journals } = mesh.registry!
-    for (const [key, tenure] of this.#tenures)
-      if (this.shardOf(key)?.epoch !== tenure.epoch) this.#drop(key, tenure)
-      else this.#followLosses(tenure, this.shardOf(key)!)
+    const { journals } = registryOf(mesh)
+    for (const [key, tenure] of this.#tenures) {
+      const shard = this.shardOf(key)
+      if (shard?.epoch === tenure.epoch) this.#followLosses(tenure, shard)
+      else this.#drop(key, tenure)
+    }
 
     for (const { key, boot: writer } of journals.values())
       if (writer === boot && !this.#journals.has(key)) this.#journals.set(key, true)
@@ -274,19 +317,19 @@ export class Residents {
             passive.delete(key) &&
             !awake.has(key)
           )
-            this.#setWakeUp(key, taskQueue.sleepers.dueAt(key)) // Without a note, the waker takes over.
+            this.#setWakeUp(key, taskQueue.sleepers.dueAt(key)) // Unless `sleepers` has a time, `Waker` takes over.
     }
   }
 
-  /** An accepted loss may have taken the base of records here. A state that is in memory is written again. */
+  /** An accepted data loss may have taken the records on which those here build. So each awake actor writes its state again. */
   #followLosses(tenure: Tenure, { losses }: ShardEntry): void {
     if (tenure.losses === losses) return
     tenure.losses = losses
     for (const [key, record] of tenure.passive) this.#remember(tenure, key, record)
-    for (const each of tenure.awake.values()) each.vacate(this.#init.journals.isLost).catch(() => {}) // It has left.
+    for (const each of tenure.awake.values()) each.vacate(this.#init.journals.isLost).catch(() => {}) // The actor has left.
   }
 
-  /** [memory-has-own-records]. Of a broken chain, a lookup finds what is left [broken-chain-needs-loss]. */
+  /** Whether the position must stay in memory [memory-has-own-records]. Of a broken chain, a lookup finds what is left. */
   #isNeeded(record: Passive): boolean {
     const links = linksOf(record)
     return (
@@ -307,15 +350,16 @@ export class Residents {
     this.#tenures.clear()
   }
 
-  #known({ key, epoch }: ShardEntry): Tenure | undefined {
+  #findTenure({ key, epoch }: ShardEntry): Tenure | undefined {
     const tenure = this.#tenures.get(key)
     return tenure?.epoch === epoch ? tenure : undefined
   }
 
-  /** For the shard as the registry has it now. */
-  #tenureOf({ key, epoch, losses, segments }: ShardEntry): Tenure {
+  /** Finds or begins the shard's tenure. `shard` must be the current entry, because a tenure of any other epoch is dropped. */
+  #tenureOf({ key, epoch, owner, losses, segments }: ShardEntry): Tenure {
     const before = this.#tenures.get(key)
     if (before?.epoch === epoch) return before
+    invariant(owner === this.#init.boot, 'only the owner of a shard has its actors in memory')
     if (before !== undefined) this.#drop(key, before)
     const tenure: Tenure = {
       epoch,
@@ -334,7 +378,7 @@ export class Residents {
     const { wakeUps, events, taskQueue, mesh } = this.#init
     const error = new MeshUnavailableError(`${shard} is not hosted here any more`)
     this.#tenures.delete(shard)
-    taskQueue.sleepers.dropAll((actor) => (mesh.registry!.shards.of(actor)?.key ?? shard) === shard)
+    taskQueue.sleepers.dropAll((actor) => (registryOf(mesh).shards.of(actor)?.key ?? shard) === shard)
     for (const actor of new Set([...awake.keys(), ...passive.keys()])) {
       const activation = awake.get(actor)
       const last = activation?.log.now ?? passive.get(actor)
@@ -346,7 +390,7 @@ export class Residents {
     }
   }
 
-  /** [note-only-defers] */
+  /** Sets the wake-up to the time in the actor's record, unless `sleepers` has noted a later one [note-only-defers]. */
   #setWakeUp(key: ActorKey, recorded = NEVER): void {
     const at = Math.max(recorded, this.#init.taskQueue.sleepers.dueAt(key) ?? 0)
     this.#init.wakeUps.set(key, at >= NEVER ? undefined : at)
@@ -359,10 +403,10 @@ export class Residents {
     const wakeAt = log.now?.wakeAt
     awake.delete(key)
     this.#awake.delete(key)
-    if (log.hasWritten) this.#remember(tenure, key, passiveOf(log.now!))
+    if (log.hasWritten) this.#remember(tenure, key, passiveOf(must(log.now, 'a log that was written')))
     this.#setWakeUp(key, wakeAt)
     if (Number.isFinite(log.endedAt)) this.#delegate.deleted()
-    if (log.living === undefined) return void reports.status(entry, log.now) // A first start may have failed.
+    if (log.living === undefined) return void reports.status(entry, log.now) // Its first start may have failed.
     observers.tell(key, 'passivated')
     const { written, sequence } = log.living
     if (log.hasWritten && written?.sequence === sequence)

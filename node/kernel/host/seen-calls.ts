@@ -1,5 +1,5 @@
-// A host's memory of the calls that reached it. The highest number of each caller often proves that a refused call was
-// not executed before. Ended attempts are kept so that a late duplicate does not run.
+// A host's memory of the calls that have reached it. The highest call number of each caller often proves that a refused call was
+// not executed before. Ended attempts are kept, so that a late duplicate of their frame does not run.
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallerId, isBoot } from '../../../mesh/ids.ts'
@@ -32,7 +32,7 @@ export class SeenCalls {
     return path !== '' || !isBoot(caller) || n <= (this.#newest.get(caller) ?? 0)
   }
 
-  /** Drops callers that the registry has forgotten. Their calls are held, not refused, so {@link has} is not asked. */
+  /** Drops the callers that the registry has forgotten. Their calls are held and never refused, so nobody asks {@link has}. */
   forget({ boots }: RegistryState): void {
     for (const caller of this.#newest.keys())
       if (isBoot(caller) && !boots.has(caller)) this.#newest.delete(caller)

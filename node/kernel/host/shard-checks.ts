@@ -3,6 +3,7 @@
 
 import { isFreed, isTombstone } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, isHashed, typeOfActor } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { STEADY_MS } from '../activation/health.ts'
@@ -18,7 +19,7 @@ export class ShardChecks {
   readonly #soon: Debounce
   readonly #later: Debounce
   #arrivals = new Map<ActorKey, { readonly epoch: number; readonly at: number }>()
-  /** Dedicated shards whose registry entry matches their log. Keyed by that entry, so any change causes a new check. */
+  /** The dedicated shards whose registry entry matches their log. The key is the entry, so any change causes a new check. */
   readonly #checked = new WeakMap<ShardEntry, { readonly endedAt?: number | undefined }>()
   #isWorking = false
 
@@ -59,7 +60,7 @@ export class ShardChecks {
     const { mesh, boot, residents } = this.#init
     const shards = due.flatMap(({ key: shard, epoch, crashes }) => (crashes ? { shard, epoch } : []))
     const unchecked = due.filter((shard) => this.#isUnchecked(shard))
-    for (const { key } of due) this.#arrivals.delete(key) // What fails is due again a few seconds later.
+    for (const { key } of due) this.#arrivals.delete(key) // If a check fails, the shard is due again after `STEADY_MS`.
     this.#isWorking = true
     await Promise.allSettled([
       shards.length > 0 && mesh.command({ kind: 'steady', boot, shards }),
@@ -68,7 +69,7 @@ export class ShardChecks {
     this.#isWorking = false
   }
 
-  /** [vacant-shard-holds-nothing] */
+  /** Tells the registry if a dedicated shard has no actor, which frees its resources [vacant-shard-holds-nothing]. */
   async #vacate({ key, shard, last, written, activation }: Resident): Promise<void> {
     const { reports, clock } = this.#init
     if (last !== undefined && !isTombstone(last)) return void this.#checked.set(shard, {})
@@ -77,7 +78,7 @@ export class ShardChecks {
     if (last === undefined) await reports.occupy(shard, 'nothing')
     else if (isExpired(deletion, clock.wall())) {
       const forgetting = new Forgetting(this.#init)
-      forgetting.add(key, written!)
+      forgetting.add(key, must(written, 'the chain of a tombstone'))
       await reports.occupy(shard, 'nothing', () => forgetting.deletions())
     } else if (shard.vacancy === undefined) await reports.occupy(shard, 'tombstone')
     else this.#checked.set(shard, deletion)

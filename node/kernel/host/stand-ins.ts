@@ -11,7 +11,8 @@ import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { isTaken } from '../../../checkpoint/records/records.ts'
 import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
-import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { LAST_READS_MS } from '../activation/drain.ts'
 import { LiveActor } from '../activation/live-actor.ts'
@@ -24,23 +25,22 @@ import { ExecutorLost, versionOf } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, MOVED, type Reply } from '../messages/frames.ts'
 import type { JournalSide } from '../storage/write/journal-writer.ts'
-import type { ActorEntry } from '../type/actor-entry.ts'
-import { entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
+import { type ActorEntry, entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { HostParts } from './residents.ts'
 
 /** The interval of the checks for [stand-in-expires] and [stand-in-yields-to-actor]. */
 const LOOK_MS = 100
-/** Each worker thread takes about 10 MB. Further callers retry. */
+/** The limit on stand-ins that are workers, because each thread takes about 10 MB. Further callers are told to retry. */
 const MAX_THREADS = 16
 
-/** A read that has lost so many stand-ins fails. It may crash their hosts, and has no actor to be quarantined in. */
+/** A read fails once it has lost this many stand-ins. It may be crashing their hosts, and there is no actor to quarantine. */
 const MOST_LOST = 2
 
 const CREATED = 'it was created while a stand-in answered for it'
 
-/** There is never a record [stand-in-only-reads]. */
+/** A stand-in writes no record, so its journal does nothing [stand-in-only-reads]. */
 const NO_JOURNAL: Pick<JournalSide, 'congested' | 'mark'> = {
   congested: () => false,
   mark: () => {},
@@ -50,7 +50,7 @@ type Wanted = Pick<CallFrame, 'actor' | 'init'>
 
 export class StandIns {
   readonly #init: HostParts
-  /** One for each list of the constructor's arguments. */
+  /** An actor has one stand-in for each list of constructor arguments that its callers give. */
   readonly #all = new Map<ActorKey, StandIn[]>()
   readonly #look: Debounce
   #threads = 0
@@ -89,7 +89,7 @@ export class StandIns {
     standIn.receive(frame, (answer) => reply(withAdvice(answer, standIn.info)))
   }
 
-  /** Gives a module a stand-in that serves or has failed, and keeps it during `work`. Skips `work` if no thread is free. */
+  /** Passes a stand-in that has started or failed to `work`, and keeps it meanwhile. Skips `work` if no thread is free. */
   async use(wanted: Wanted, work: (standIn: StandIn) => Promise<void>): Promise<void> {
     const standIn = this.#find(wanted) ?? this.#make(wanted)
     await standIn?.use(work)
@@ -106,8 +106,9 @@ export class StandIns {
   }
 
   #make({ actor, init = NO_ARGUMENTS }: Wanted): StandIn | undefined {
-    const info = this.#init.types.find(typeOfActor(actor))!
-    const entry = entryIn(this.#init.residents.shardOf(actor)!, actor, NO_INCARNATION)
+    const { residents } = this.#init
+    const info = residents.typeOf(actor)
+    const entry = entryIn(must(residents.shardOf(actor), 'the shard of a stand-in'), actor, NO_INCARNATION)
     if (info.isolation !== undefined) {
       if (this.#threads >= MAX_THREADS) return undefined
       this.#threads++
@@ -123,6 +124,7 @@ export class StandIns {
       for (const standIn of all) standIn.look()
       const [over, left] = [all.filter(({ isOver }) => isOver), all.filter(({ isOver }) => !isOver)]
       this.#threads -= over.filter(({ info }) => info.isolation !== undefined).length
+      invariant(this.#threads >= 0, 'the thread of a stand-in is given back only once')
       if (left.length > 0) this.#all.set(key, left)
       else this.#all.delete(key) // [stand-in-expires]
     }
@@ -138,7 +140,7 @@ class StandIn {
   readonly pending: PendingCalls
   readonly #services: HostParts
   readonly #over = new AbortController()
-  /** Resolves when it serves, or has failed. */
+  /** Resolves when the stand-in serves, or has failed to start. */
   readonly #started: Promise<void>
   /** The number of open calls of `use`. */
   #users = 0
@@ -169,7 +171,7 @@ class StandIn {
   get live(): LiveActor | undefined {
     return this.#live
   }
-  /** The answer that its calls got at its end. */
+  /** The answer that the remaining calls got when the stand-in ended. Undefined until then. */
   get ending(): Answer | undefined {
     return this.#over.signal.reason
   }
@@ -221,7 +223,7 @@ class StandIn {
     return residents.shardOf(key)?.epoch !== epoch || isTaken(residents.inMemory(key)?.last)
   }
 
-  /** Its constructor may have ended a host [culprit-ends-one-host]. */
+  /** The constructor may have crashed an earlier host, so it is checked like an actor's start [culprit-ends-one-host]. */
   async #startUnlessQuarantined(): Promise<void> {
     const { poisonChecks, turns } = this.#services
     const start = () => turns.take(() => this.#start())
@@ -293,7 +295,7 @@ class StandIn {
 
 const lost = (why: string): Answer => ({ kind: 'lost', why })
 
-/** A read that needs a field from `onActivate` fails in a way that does not show why. */
+/** Adds advice to a TypeError, which is all that a read gets if it needs a field that `onActivate` sets. */
 function withAdvice(answer: Answer, { name, hooks }: TypeInfo): Answer {
   if (!('error' in answer) || answer.error?.name !== 'TypeError' || !hooks.has('onActivate')) return answer
   const advice = `This ${name} does not exist, so onActivate has not run. If the method needs that, create the actor first, or take the method out of readOnly`

@@ -5,16 +5,17 @@
 //   ones are far beyond it, starts pause. They never stop, because those actors may be waiting for these.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { sleep, within } from '../../ports/timing.ts'
 import { Fifo } from '../../scheduling/fifo.ts'
 import type { Passivator } from './passivator.ts'
 import type { HostParts } from './residents.ts'
 
-/** Starts at a time, before any size is known. Each start that ends allows one more. */
+/** The number of starts at a time before any size is known. Each start that ends allows one more. */
 const FIRST_WIDTH = 16
 const MOST_WIDTH = 256
 const STARTING_SHARE = 0.25
-/** A start that takes longer holds up no others. A lack of room holds them up for as long. */
+/** A slow start, or a lack of memory, holds up the next start for at most this long. */
 const PATIENCE_MS = 1000
 const ROOM_LOOK_MS = 20
 
@@ -40,7 +41,7 @@ export class WakeQueue {
     return this.#waiting.size > 0 && !this.#stopped
   }
 
-  /** Calls `start` in its turn. An actor that is in memory needs none. `start` must not reject. */
+  /** Calls `start` in its turn, or at once if the actor is in memory. `start` must not reject. */
   add(key: ActorKey, start: () => Promise<void>): void {
     const { clock, residents } = this.#init
     if (residents.awake.has(key)) return void start()
@@ -57,10 +58,10 @@ export class WakeQueue {
     while (this.hasWaiting && this.#running < this.#width) void this.#startNext()
   }
 
-  /** [herd-wakes-within-budget] */
+  /** Starts one actor, and sets `#width` to the number of actors of its weight that fit [herd-wakes-within-budget]. */
   async #startNext(): Promise<void> {
     const { clock, limits } = this.#init
-    const { key, start } = this.#waiting.shift()!
+    const { key, start } = must(this.#waiting.shift(), 'a waiting actor')
     const until = clock.now() + PATIENCE_MS
     this.#running++
     await within(clock, start(), PATIENCE_MS, undefined)

@@ -9,6 +9,7 @@
 
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, parseActorKey } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import type { Listing, Uses } from '../storage/compaction/uses.ts'
 import { type Due, dueOf, type Extent } from '../storage/inventory/cold-segment-inventory.ts'
@@ -19,7 +20,7 @@ import type { WakeQueue } from './wake-queue.ts'
 
 /** Actors that are started at a time: enough to overlap their round trips, few enough to leave room for calls. */
 const AT_A_TIME = 64
-/** A start that takes longer holds up no others. */
+/** A slow start holds up other starts for at most this long. */
 const PATIENCE_MS = 1000
 const RETRY_FIRST_MS = 100
 const RETRY_MOST_MS = 5000
@@ -27,7 +28,7 @@ const RETRY_MOST_MS = 5000
 /** One pass through the list of a segment, for the shards that were here when it began. */
 interface Cursor {
   readonly extent: Extent
-  /** {@link Listing.arrivals} at that time. */
+  /** {@link Listing.arrivals} when the pass began. If it rises, a new pass is needed. */
   readonly arrivals: number
   /** The last entry that was processed. */
   after: Due
@@ -55,7 +56,8 @@ export class Waker {
     this.#init = init
     this.#times = new WakeUps(
       init.clock,
-      (journal, isSetBack) => void this.#wake(this.#cursors.get(journal)!, isSetBack),
+      (journal, isSetBack) =>
+        void this.#wake(must(this.#cursors.get(journal), 'the cursor of a due segment'), isSetBack),
       () => init.mesh.quota.isFull,
     )
   }
@@ -93,15 +95,15 @@ export class Waker {
       )
   }
 
-  /** [wake-progress-is-durable]. Worth calling when another journal has become a cold segment or was retired. */
+  /** Stores how far each list is obsolete [wake-progress-is-durable]. After a roll, many actors have newer records. */
   async settle(): Promise<void> {
     if (this.#isSettling) return
     this.#isSettling = true
-    for (const cursor of this.#cursors.values()) await this.#settle(cursor).catch(() => {}) // it only saves time
+    for (const cursor of this.#cursors.values()) await this.#settle(cursor).catch(() => {}) // Only an optimisation.
     this.#isSettling = false
   }
 
-  /** The pause of the mesh is over. The cursors have passed the actors that had to wait, so the next look begins anew. */
+  /** A pause of the mesh is over. The cursors have passed the actors that had to wait, so the next `look` makes new cursors. */
   startOver(): void {
     for (const journal of this.#cursors.keys()) this.#times.set(journal, undefined)
     this.#cursors.clear()
@@ -117,7 +119,7 @@ export class Waker {
     this.#times.stop()
   }
 
-  /** Then its alarms are among the host's own. */
+  /** Whether the journal needs no cursor: it is empty, or memory has its actors, so that `wakeUps` has their alarms. */
   #isInMemory(journal: LogKey, { segments, inherited }: Listing): boolean {
     return (
       (inherited === 0 && this.#init.residents.hasNamesOf(journal)) ||
@@ -129,42 +131,43 @@ export class Waker {
     return this.#cursors.get(cursor.extent.journal) === cursor
   }
 
-  /** `isSetBack`: all are woken, because the clock was set back [alarms-follow-mesh-time]. */
+  /** With `isSetBack`, first wakes all actors of the list, because the wall clock was set back [alarms-follow-mesh-time]. */
   async #wake(cursor: Cursor, isSetBack: boolean): Promise<void> {
     if (cursor.isWaking) return
     cursor.isWaking = true
     const pause = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
     for (const wakesAll of isSetBack ? [true, false] : [false])
       while (this.#isCurrent(cursor) && !(await this.#pass(cursor, wakesAll).catch(() => false)))
-        await sleep(this.#init.clock, pause.next()) // no replica answers
+        await sleep(this.#init.clock, pause.next()) // No replica has answered.
     cursor.isWaking = false
   }
 
-  /** False if a name could not be looked up. The cursor stays before it, but those of other shards do not wait for it. */
+  /** False if a lookup has failed. The cursor then stays before that name, but the actors of other shards are still woken. */
   async #pass(cursor: Cursor, wakesAll: boolean): Promise<boolean> {
     const { clock, residents } = this.#init
     const { extent } = cursor
     const failed = new Set<ActorKey | undefined>()
-    const wake = (line: Due): unknown => {
-      const shard = residents.shardOf(line[1])?.key
-      return failed.has(shard) || this.#wakeOne(extent.journal, line).catch(() => failed.add(shard))
+    const wake = (entry: Due): unknown => {
+      const shard = residents.shardOf(entry[1])?.key
+      return failed.has(shard) || this.#wakeOne(extent.journal, entry).catch(() => failed.add(shard))
     }
     for (let { after } = cursor; this.#isCurrent(cursor); ) {
-      const lines = await this.#linesAfter(cursor, after)
-      const due = lines.filter(([at]) => wakesAll || at <= clock.wall())
-      if (due.length === 0) {
-        if (this.#isCurrent(cursor)) this.#times.set(extent.journal, lines[0]?.[0])
+      const entries = await this.#entriesAfter(cursor, after)
+      const due = entries.filter(([at]) => wakesAll || at <= clock.wall())
+      const last = due.at(-1)
+      if (last === undefined) {
+        if (this.#isCurrent(cursor)) this.#times.set(extent.journal, entries[0]?.[0])
         break
       }
       await this.#inTurn(() => Promise.all(due.map(wake)))
-      after = due.at(-1)!
+      after = last
       if (!wakesAll && failed.size === 0) cursor.after = after
     }
     return failed.size === 0
   }
 
   /** Omits entries that are never due, which are listed only for `HostModule.inherited`. */
-  async #linesAfter({ extent }: Cursor, after: Due): Promise<readonly Due[]> {
+  async #entriesAfter({ extent }: Cursor, after: Due): Promise<readonly Due[]> {
     return (await this.#init.reader.due(extent, after, AT_A_TIME)).filter(([at]) => at !== NEVER)
   }
 
@@ -174,10 +177,10 @@ export class Waker {
     return done
   }
 
-  #wakeOne(journal: LogKey, line: Due): Promise<void> {
-    if (this.#init.residents.shardOf(line[1]) === undefined) return Promise.resolve()
+  #wakeOne(journal: LogKey, entry: Due): Promise<void> {
+    if (this.#init.residents.shardOf(entry[1]) === undefined) return Promise.resolve()
     return new Promise((resolve, reject) =>
-      this.#queue.add(line[1], () => this.#start(journal, line).then(resolve, reject)),
+      this.#queue.add(entry[1], () => this.#start(journal, entry).then(resolve, reject)),
     )
   }
 
@@ -185,8 +188,9 @@ export class Waker {
     const { residents, clock } = this.#init
     if (residents.shardOf(key) === undefined) return
     await residents.with(key, (resident) => {
+      // An entry is outdated if the actor has a newer record [newest-record-sets-due].
       const isNewest =
-        !hasLeft(resident, journal) && (resident.newest === undefined || dueOf(resident.newest) === at) // [newest-record-sets-due]
+        !isSuperseded(resident, journal) && (resident.newest === undefined || dueOf(resident.newest) === at)
       return isNewest && !this.#stopped
         ? within(clock, residents.wake(resident), PATIENCE_MS, undefined)
         : undefined
@@ -201,25 +205,26 @@ export class Waker {
     const before = cursor.settled[0]
     const isOutdated = (key: ActorKey): boolean | Promise<boolean> =>
       residents.shardOf(key) === undefined ||
-      residents.with(key, (resident) => hasLeft(resident, extent.journal))
+      residents.with(key, (resident) => isSuperseded(resident, extent.journal))
     while (cursor.settled[0] <= cursor.after[0] && this.#isCurrent(cursor)) {
-      const lines = await this.#linesAfter(cursor, cursor.settled)
-      await mesh.background.spend('compaction', lines.length)
-      const stop = (await Promise.all(lines.map(([, key]) => isOutdated(key)))).indexOf(false)
-      const isDone = stop >= 0 || lines.length === 0
-      cursor.settled = isDone ? [lines[stop]?.[0] ?? NEVER, parseActorKey('')] : lines.at(-1)!
-      if (isDone) break
+      const entries = await this.#entriesAfter(cursor, cursor.settled)
+      await mesh.background.spend('compaction', entries.length)
+      const stop = (await Promise.all(entries.map(([, key]) => isOutdated(key)))).indexOf(false)
+      const last = stop < 0 ? entries.at(-1) : undefined
+      cursor.settled = last ?? [entries[stop]?.[0] ?? NEVER, parseActorKey('')]
+      if (last === undefined) break
     }
     if (cursor.settled[0] === before || !this.#isCurrent(cursor)) return
-    // The entries of a shard that has arrived meanwhile were passed over.
+    // If a shard has arrived meanwhile, the loop has wrongly taken its entries for obsolete.
     if (this.#uses.listings().get(extent.journal)?.arrivals !== cursor.arrivals) return
     const shards = Array.from(
-      this.#uses.of(extent.journal)!.shards.values(),
+      must(this.#uses.of(extent.journal), 'a listed journal').shards.values(),
       ({ key: shard, epoch, losses = 0 }) => ({ shard, epoch, losses }),
     )
     await mesh.command({ kind: 'surveyed', journal: extent.journal, dueFrom: cursor.settled[0], shards })
   }
 }
 
-const hasLeft = ({ last, journal: at }: Resident, journal: LogKey): boolean =>
+/** Whether the actor has no record any more, or has its newest one in another journal. */
+const isSuperseded = ({ last, journal: at }: Resident, journal: LogKey): boolean =>
   last === undefined || (at !== undefined && at !== journal)

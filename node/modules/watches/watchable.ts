@@ -7,7 +7,7 @@ import { typeOfActor } from '../../../mesh/ids.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { workOf } from '../../kernel/activation/poison-checks.ts'
 import { notFound, standInsLost, wasStopped } from '../../kernel/call/call-errors.ts'
-import { type Host, isName } from '../../kernel/host/host.ts'
+import { type Host, isValidKey } from '../../kernel/host/host.ts'
 import type { HostParts } from '../../kernel/host/residents.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { type ActorEntry, entryIn, isStandIn, NO_INCARNATION } from '../../kernel/type/actor-entry.ts'
@@ -31,10 +31,10 @@ export interface WatchableParts extends HostParts {
 export async function admit(parts: WatchableParts, frame: WatchFrame): Promise<ActorEntry | string> {
   const { host, types, elsewhere, poisonChecks } = parts
   const { actor, epoch, method } = frame
-  const shard = isName(actor) ? host.openShard(actor, epoch) : undefined
+  const shard = isValidKey(actor) ? host.openShard(actor, epoch) : undefined
   if (shard === undefined) return NOT_HERE
   const info = types.find(typeOfActor(actor))!
-  const resident = await host.withSettled(actor, (found) => found).catch(reasonOf)
+  const resident = await host.residents.withSettled(actor, (found) => found).catch(reasonOf)
   if (typeof resident === 'string') return resident
   const { last, activation } = resident
   if (runsMethod(frame)) {

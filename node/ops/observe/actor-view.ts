@@ -98,7 +98,7 @@ export class ActorView {
     const { driver, runtime } = init
     driver.answer(
       LOOK,
-      (actor) => runtime.host.look(actor) ?? { ...IDLE, running: [], problem: '', unsaved: 0 },
+      (actor) => runtime.host.inspect(actor) ?? { ...IDLE, running: [], problem: '', unsaved: 0 },
     )
     driver.answer(RECOVERY, (boot) => driver.recoveries().get(boot))
     driver.answer(SAVE, (actor) => runtime.host.save(actor))

@@ -9,16 +9,24 @@
 // - [tombstone-outlives-records] A tombstone stays while it answers repeats or keeps its name, and as long as an older
 //   segment has a record of its name.
 
+import { NO_PATCH } from '../../../../checkpoint/records/codec.ts'
 import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
-import { isFreed } from '../../../../checkpoint/records/records.ts'
+import {
+  type EncodedRecord,
+  encodeDelta,
+  isFreed,
+  upkeepNote,
+} from '../../../../checkpoint/records/records.ts'
 import { type ActorKey, isHashed, type LogKey } from '../../../../mesh/ids.ts'
+import { must } from '../../../../mesh/invariant.ts'
 import type { JournalClass } from '../../../../mesh/log-types.ts'
+import { registryOf } from '../../../driver/mesh-handle.ts'
 import { within } from '../../../ports/timing.ts'
+import { lastBlockOf } from '../inventory/cold-segment-inventory.ts'
 import { isExpired } from '../read/passive.ts'
-import { hasRecords } from '../read/restore.ts'
+import { deltasAfter, hasRecords } from '../read/restore.ts'
 import { Forgetting } from './forgetting.ts'
-import type { CompactionParts, StoredName } from './parts.ts'
-import { restateSleeper } from './sleeper-copy.ts'
+import type { CompactionParts, Rewritten, StoredName } from './parts.ts'
 
 /** Compaction goes on without an actor whose copy takes longer. That copy keeps running. */
 const PATIENCE_MS = 5000
@@ -34,7 +42,7 @@ export class CompactionWriter {
     this.forgetting = new Forgetting(init)
   }
 
-  /** Copies the names out of `from`, and resolves with those that failed. Rejects if this boot may not write any more. */
+  /** Copies the actors out of the journal `from`, and resolves with the names that failed. Rejects if this boot is over. */
   async copy(wanted: JournalClass, names: readonly ActorKey[], from: LogKey): Promise<ReadonlySet<ActorKey>> {
     const { journals, residents, mesh, clock } = this.#init
     const { key: to } = await journals.current(wanted)
@@ -46,19 +54,19 @@ export class CompactionWriter {
     const copies: Promise<void>[] = []
     for (const key of names) {
       const turn = mesh.background.spend('compaction', 1)
-      if (turn) await turn // Without a pause, the names share their lookups and blocks.
+      if (turn) await turn // Await only a real pause, so that the names share their lookups and blocks.
       copies.push(copy(key).catch(() => {}))
     }
     await within(clock, Promise.all(copies), PATIENCE_MS, undefined)
-    return new Set(open) // Copies that are late go on changing `open`.
+    return new Set(open) // A copy, because late results still change `open`.
   }
 
-  /** [tombstone-outlives-records]. Throws SegmentUnreachable. */
+  /** Whether the name's last record in `journal` must be kept [tombstone-outlives-records]. Throws SegmentUnreachable. */
   async needsTombstone({ key, shard, last }: StoredName, journal: LogKey): Promise<boolean> {
     const { journals, reader, clock } = this.#init
     if (last === undefined || !isFreed(last) || !isExpired(last, clock.wall()) || !isHashed(shard.key))
       return true
-    if (!journals.olderAreClosed(journal)) return true // open journals are not yet listed as segments
+    if (!journals.olderAreClosed(journal)) return true // An open journal may have records, and is no segment yet.
     const others = shard.segments.filter((segment) => segment.journal !== journal)
     return hasRecords(reader, key, others)
   }
@@ -67,31 +75,68 @@ export class CompactionWriter {
     const { mesh, residents } = this.#init
     const { key, shard, last, activation, journal: at, written } = resident
     if (last === undefined) return
-    // A copy also erases the answers in memory, which the next snapshot would write again.
-    const erases = activation !== undefined && mesh.registry!.erasure.answers === true
-    const goes = ({ journal, epoch }: Link): boolean =>
+    // If an erasure covers answers, copy an awake actor in any case. Or its next snapshot would write those in memory again.
+    const erases = activation !== undefined && registryOf(mesh).erasure.answers === true
+    const mustGo = ({ journal, epoch }: Link): boolean =>
       // A shard that has returned to its owner has the current journal as a segment, so `from` can be `to`.
       (journal !== to || epoch < shard.epoch) && journal === from
-    const oldest = linksOf(written).find(goes) // [copy-before-drop]
+    const oldest = linksOf(written).find(mustGo) // [copy-before-drop]
     if (oldest === undefined && !erases && activation?.log.now?.isSettled !== false) return
     if (activation === undefined && at === from && isExpired(last, this.#init.clock.wall()))
       return (await this.needsTombstone(resident, from))
-        ? residents.with(key, (now) => this.#write(now, goes))
-        : this.forgetting.add(key, written!)
+        ? residents.with(key, (now) => this.#write(now, mustGo))
+        : this.forgetting.add(key, must(written, 'the chain of a tombstone'))
     const base = activation === undefined && shard.status.kind === 'running' ? oldest?.before : undefined
-    if (base === undefined) await this.#write(resident, goes)
+    if (base === undefined) await this.#write(resident, mustGo)
     else if (!(await residents.rewrite(resident, () => restateSleeper(this.#init, resident, base))))
-      await residents.with(key, (now) => this.#write(now, goes))
+      await residents.with(key, (now) => this.#write(now, mustGo))
     this.#copied(resident)
   }
 
-  async #write(resident: StoredName, goes: (link: Link) => boolean): Promise<void> {
+  async #write(resident: StoredName, mustGo: (link: Link) => boolean): Promise<void> {
     if (resident.shard.status.kind !== 'running') throw new Error(`${resident.key} is leaving`)
     const activation = this.#init.residents.activationOf(resident)
     const wasLoaded = activation.log.now !== undefined
-    await activation.vacate(goes) // [copy-without-object]
+    await activation.vacate(mustGo) // [copy-without-object]
     const { bytes, written } = activation.log.now ?? {}
-    if (wasLoaded && written?.before !== undefined) return // Its state was neither read nor written.
-    void this.#init.mesh.background.spend('compaction', 0, bytes) // The next names wait for it.
+    if (wasLoaded && written?.before !== undefined) return // Only deltas were copied, which costs little.
+    void this.#init.mesh.background.spend('compaction', 0, bytes) // The next names wait until these bytes are paid for.
   }
+}
+
+/**
+ * Takes the deltas of a sleeping actor out of an old journal without reading its snapshot: one delta restates all that follows
+ * the link `kept` (checkpoint/records/links.ts). A journal can have a short message for each of thousands of large actors, and
+ * loading them would read gigabytes. Resolves with undefined if the journal was rolled meanwhile, or the actor has to be loaded
+ * after all. The caller has locked the name.
+ */
+async function restateSleeper(
+  parts: CompactionParts,
+  name: StoredName,
+  kept: Link,
+): Promise<Rewritten | undefined> {
+  const { journals, mesh } = parts
+  const { key: actor, shard } = name
+  const { incarnation } = must(name.last, 'the last record of a sleeper')
+  const written = must(name.written, 'the chain of a sleeper')
+  const side = journals.side(shard.options.class)
+  if (side.baseOf(actor, kept) === undefined) return undefined
+  const place = [
+    must(journals.ordinalOf(written.journal), 'the journal of a link'),
+    lastBlockOf(written),
+  ] as const
+  const read = await deltasAfter(parts, { actor, incarnation }, written, kept)
+  if (!read?.tags?.wakeAt) return undefined // It may have sends, so load it [pause-splits-no-work].
+  const { tally: _, changedAt = place, ...tags } = read.tags
+  const life = { incarnation, epoch: shard.epoch, sequence: written.sequence + 1 }
+  const head = { actor, ...life, kind: 'delta' } as const
+  const body = encodeDelta({ patches: NO_PATCH, calls: [], taskQueue: [], restated: read.deltas })
+  void mesh.background.spend('compaction', 0, body.length) // The next names wait until these bytes are paid for.
+
+  const link = await side.writeOnce((): EncodedRecord | undefined => {
+    const base = side.baseOf(actor, kept)
+    return base && { head, body, note: upkeepNote('snapshot'), tags: { ...tags, changedAt, base } }
+  })
+  const { wakeAt, absence, endedAt, isHalted, hasWaitingWork } = read.tags
+  return link && { ...life, ...link, before: kept, wakeAt, absence, endedAt, isHalted, hasWaitingWork }
 }

@@ -29,23 +29,25 @@
 
 import { NEVER } from '../../../../checkpoint/records/records.ts'
 import { type ActorKey, isHashed, type LogKey, peerOfBoot } from '../../../../mesh/ids.ts'
+import { invariant, must } from '../../../../mesh/invariant.ts'
 import { journalBytesFor } from '../../../../mesh/logs/journal-size.ts'
 import { hash53 } from '../../../../mesh/placement/hash.ts'
 import { classKey } from '../../../../mesh/registry/class.ts'
 import { isDoomed } from '../../../../mesh/registry/erasure.ts'
 import type { JournalEntry, ShardEntry, Tally } from '../../../../mesh/registry/types.ts'
+import { registryOf } from '../../../driver/mesh-handle.ts'
 import { Backoff, Debounce, sleep } from '../../../ports/timing.ts'
 import { type Extent, FIRST_DUE } from '../inventory/cold-segment-inventory.ts'
 import type { JournalReader } from '../read/journal-reader.ts'
 import { EXPIRY_LOOK_MS } from '../read/passive.ts'
 import type { CompactionWriter } from './compaction-writer.ts'
+import { estimateLiveBytes } from './live-bytes.ts'
 import type { CompactionParts } from './parts.ts'
-import { sleepingBytes } from './sleeping-bytes.ts'
 import { type Listing, segmentsIn, type Use, type Uses } from './uses.ts'
 
 /** Names that are copied at a time: enough to fill a block and share a sync, few enough to leave room for calls. */
 const NAMES_AT_A_TIME = 128
-/** Limits such a batch by the size of its states in memory. Those on disk are bounded by their journal. */
+/** Limits a batch of names by the size of their states in memory. States on disk are bounded by the size of their journal. */
 const BYTES_AT_A_TIME = 2 * 1024 * 1024
 /** Keeps a command much smaller than a registry block. */
 export const SHARDS_PER_COMMAND = 500
@@ -56,27 +58,27 @@ const FEW = 1 / 64
  * twice their live data, and compaction writes at most one byte for each that it frees.
  */
 const SPARSE = 1 / 2
-/** The same if a disk is nearly full, or full. Space is then worth more than writes. */
+/** `SPARSE` for a disk that is nearly full, and for a full one. Space is then worth more than writes. */
 const SPARSE_IF_LOW = 3 / 4
 const SPARSE_IF_FULL = 7 / 8
-/** On a full disk, little may be under way when the reserve runs out. */
+/** `NAMES_AT_A_TIME` for a full disk, so that few copies are under way when the reserve runs out. */
 const NAMES_IF_FULL = 16
-/** On a full disk, the app waits for the garbage to be found. */
+/** `WEIGH_MS` for a full disk, where the app's writes wait until garbage is found. */
 const WEIGH_IF_FULL_MS = 100
 /** A cold segment with less live data than this share of a full journal is sparse, too, so that small ones are merged. */
 const SMALL = 1 / 5
-/** The same share of a journal that has grown with the mesh. Lower, so that early segments are merged only once. */
+/** `SMALL` as a share of the larger journals of a grown mesh. It is lower, so that early segments are merged only once. */
 const SMALL_OF_GROWN = 1 / 12
-/** Of one shard in one open journal. Each move adds one, and during an upgrade a shard may move every second. */
+/** The limit on a shard's segments in one open journal. Each move adds one, and in an upgrade a shard may move every second. */
 const MOST_SEGMENTS = 4
 /** The least time between two estimates of live data ("weighings") in cold segments. */
 const WEIGH_MS = 1000
 /**
- * A roll makes at most about a journal of garbage, and pays for this many weighings that find none. So the search costs the
- * same for any amount of data, and unnoticed garbage stays below a quarter of it. Unpaid ones run once a minute.
+ * A roll makes at most about one journal of garbage, and pays for this many weighings that find none. So the search costs the
+ * same for any amount of data, and unnoticed garbage stays below a quarter of the data. Unpaid weighings run once a minute.
  */
 const WEIGHINGS_PER_ROLL = 4
-/** For each cold segment. A weighing costs as much as hundreds of calls, and in an app the deletions never end. */
+/** Deletions start a search at most once in this time per cold segment. A weighing costs as much as hundreds of calls. */
 const REST_AFTER_DELETIONS_MS = 20_000
 /** Tombstones expire without an event, so all cold segments are weighed again in each such period of the wall clock. */
 const PERIOD_MS = 6 * 3600_000
@@ -91,11 +93,13 @@ interface Listed {
 
 interface KnownColdSegment {
   verdict: Verdict | undefined
-  /** {@link Compactor.#changes} when it was weighed. Before that, negative and arbitrary, so that each boot begins elsewhere. */
+  /** `Compactor.#changes` at the last weighing. It starts negative and arbitrary, so that boots weigh in different orders. */
   weighedAt: number
 }
 
 type Verdict = 'compact' | 'sparse' | 'keep'
+
+const coldBytesOf = ({ coldSegment }: JournalEntry): number => must(coldSegment, 'the cold segment').bytes
 
 export class Compactor {
   readonly #init: CompactionParts
@@ -105,9 +109,9 @@ export class Compactor {
   readonly #busy = new Set<LogKey>()
   /** By open journal: the {@link Listing.arrivals} up to which shards leave their records in it [move-rewrites-nothing]. */
   readonly #staying = new Map<LogKey, number>()
-  /** The bytes of recent journals. */
+  /** The bytes of the journals that are not cold segments yet, for the backlog. */
   readonly #sizes = new Map<LogKey, number>()
-  readonly #pauses = new Map<LogKey, Backoff>()
+  readonly #backoffs = new Map<LogKey, Backoff>()
   readonly #coldSegments = new Map<LogKey, KnownColdSegment>()
   /** There can be hundreds of cold segments, so they take turns. */
   #isOnColdSegment = false
@@ -137,7 +141,7 @@ export class Compactor {
     })
   }
 
-  /** A journal was rolled. Its records have made garbage of older ones. */
+  /** A journal was rolled. Its records have probably made garbage of records in older journals. */
   rolled(): void {
     this.#mayHaveGarbage(WEIGHINGS_PER_ROLL)
   }
@@ -147,7 +151,7 @@ export class Compactor {
     this.#paidWeighings = Math.min(this.#paidWeighings, this.#coldSegments.size) + weighings
   }
 
-  /** An actor was deleted. A short record can make much garbage, so this does not wait for a roll. */
+  /** An actor was deleted. A short tombstone can make much garbage, so the search does not wait for a roll. */
   deleted(): void {
     if (!this.#stopped)
       this.#deletions.ask(Math.max(WEIGH_MS, this.#mayHeedDeletionsAt - this.#init.clock.now()))
@@ -164,7 +168,7 @@ export class Compactor {
   #searchAll(): void {
     const { mesh, journals } = this.#init
     if (!mesh.quota.isFull) return
-    journals.rollLargerThan(SMALL * mesh.settings.journalMaxBytes) // No new data would end them.
+    journals.rollLargerThan(SMALL * mesh.settings.journalMaxBytes) // Without new data, they would never fill.
     this.#mayHaveGarbage(this.#coldSegments.size)
     this.look()
   }
@@ -173,14 +177,14 @@ export class Compactor {
   look(): void {
     if (this.#stopped) return
     const listings = this.#uses.listings()
-    for (const known of [this.#coldSegments, this.#pauses, this.#staying, this.#sizes])
+    for (const known of [this.#coldSegments, this.#backoffs, this.#staying, this.#sizes])
       for (const key of known.keys()) if (!listings.has(key)) known.delete(key)
     const all = Array.from(listings, ([key, listing]) => ({
-      journal: this.#init.mesh.registry!.journals.get(key)!,
+      journal: must(registryOf(this.#init.mesh).journals.get(key), 'the journal of a segment'),
       listing,
     }))
     const free = all.filter(({ journal }) => !this.#busy.has(journal.key))
-    // At once: a recent journal has its inventory in memory, and nobody replaces its lost replicas.
+    // Recent journals are settled at once, because their inventories take memory, and nobody replaces their lost replicas.
     for (const each of free)
       if (each.journal.coldSegment === undefined && this.#isUnsettled(each))
         void this.#work(each, (use) => this.#settle(use, each))
@@ -189,11 +193,11 @@ export class Compactor {
     if (this.#init.mesh.quota.isFull) this.#sweep.ask(WEIGH_MS * (1 + this.#coldSegments.size / 4))
   }
 
-  /** An erasure does not count, because calls do not add to it [background-keeps-up]. */
+  /** Reports the bytes that await compaction [background-keeps-up]. Erasures are left out, because calls do not add to them. */
   #noteBacklog(all: readonly Listed[]): void {
     let bytes = 0
     for (const { journal } of all)
-      if (this.#coldSegments.get(journal.key)?.verdict === 'compact') bytes += journal.coldSegment!.bytes
+      if (this.#coldSegments.get(journal.key)?.verdict === 'compact') bytes += coldBytesOf(journal)
       else if (journal.coldSegment === undefined && journal.status.kind !== 'open')
         bytes += this.#sizes.get(journal.key) ?? 0
     this.#init.mesh.background.backlog.compaction = bytes
@@ -208,17 +212,19 @@ export class Compactor {
   }
 
   async #work({ journal: { key, coldSegment } }: Listed, work: (use: Use) => Promise<void>): Promise<void> {
+    invariant(!this.#busy.has(key), 'a journal has one piece of work at a time', this.#init.mesh)
+    invariant(!coldSegment || !this.#isOnColdSegment, 'cold segments take turns', this.#init.mesh)
     this.#busy.add(key)
     if (coldSegment) this.#isOnColdSegment = true
-    // A segment could not be read, an actor has left, or there was no head. The registry still says what has to be done.
-    const hasFailed = await work(this.#uses.of(key)!).then(
+    // Work fails if a segment is unreadable, an actor has left, or there is no head. `look` finds it in the registry again.
+    const hasFailed = await work(must(this.#uses.of(key), 'a listed journal')).then(
       () => false,
       () => true,
     )
     if (coldSegment) this.#isOnColdSegment = false
     if (hasFailed && !this.#stopped) {
-      const pause = this.#pauses.get(key) ?? new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
-      this.#pauses.set(key, pause)
+      const pause = this.#backoffs.get(key) ?? new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
+      this.#backoffs.set(key, pause)
       this.#later.ask()
       await sleep(this.#init.clock, pause.next())
     }
@@ -230,8 +236,8 @@ export class Compactor {
     const { arrivals } = listed.listing
     const { mesh, reader } = this.#init
     const { key: journal, status } = use.journal
-    // Without a local replica, the size is unknown. An unreadable journal is compacted: its actors may all be in memory.
-    const bytes = this.#hasToGo(listed) ? 0 : await reader.sizeHere(use.extent)
+    // The size is 0 without a local replica. Such a journal is compacted, which needs no reading if its actors are all in memory.
+    const bytes = this.#mustCompact(listed) ? 0 : await reader.sizeHere(use.extent)
     this.#sizes.set(journal, bytes)
     if (status.kind === 'open') {
       const isTiny = bytes < FEW * mesh.settings.journalMaxBytes
@@ -247,9 +253,9 @@ export class Compactor {
 
   #isUnsettled(listed: Listed): boolean {
     const { key, status, boot } = listed.journal
-    if (status.kind !== 'open' || this.#hasToGo(listed)) return true
-    // The journal of a peer that is handing over ends in a moment, and is judged then.
-    if (this.#init.mesh.registry!.peers.get(peerOfBoot(boot))?.leaving) return false
+    if (status.kind !== 'open' || this.#mustCompact(listed)) return true
+    // The journal of a leaving peer ends in a moment, and is judged then.
+    if (registryOf(this.#init.mesh).peers.get(peerOfBoot(boot))?.leaving) return false
     return this.#staying.get(key) !== listed.listing.arrivals
   }
 
@@ -265,40 +271,43 @@ export class Compactor {
     this.#period = period
     if (coldSegments.length > 0) this.#expiry.ask()
 
-    // One sparse cold segment is left alone. Its actors would only make the next journal a sparse one, again and again.
-    const sparse = coldSegments.filter((use) => this.#known(use).verdict === 'sparse')
+    // A single sparse segment is left alone. Its actors would only make the next journal sparse, again and again.
+    const sparse = coldSegments.filter((use) => this.#weighingOf(use).verdict === 'sparse')
     for (const alike of Map.groupBy(sparse, ({ journal }) => classKey(journal.class)).values())
-      if (alike.length > 1 && !isFull) for (const use of alike) this.#known(use).verdict = 'compact'
+      if (alike.length > 1 && !isFull) for (const use of alike) this.#weighingOf(use).verdict = 'compact'
 
     const fresh = coldSegments.find(({ listing }) => listing.unsurveyed > 0)
     if (fresh) return void this.#work(fresh, (use) => this.#survey(use))
-    const isDue = (each: Listed): boolean => this.#hasToGo(each) || (isFull && sparse.includes(each))
-    // The oldest first, because that makes tombstones in the others unnecessary.
+    const isDue = (each: Listed): boolean => this.#mustCompact(each) || (isFull && sparse.includes(each))
+    // Compact the oldest first, because the tombstones in newer segments can go once the older records are gone.
     const [due] = coldSegments
-      .filter((use) => this.#known(use).verdict === 'compact' || (!isExhausted && isDue(use)))
+      .filter((use) => this.#weighingOf(use).verdict === 'compact' || (!isExhausted && isDue(use)))
       .sort((a, b) => a.journal.ordinal - b.journal.ordinal)
     if (due) return void this.#work(due, (use) => this.#compact(use, isExhausted))
-    const stale = coldSegments.filter((each) => this.#known(each).weighedAt < this.#changes)
+    const stale = coldSegments.filter((each) => this.#weighingOf(each).weighedAt < this.#changes)
     if (stale.length === 0) return
     const restMs = this.#init.clock.now() - this.#lastWeighedAt
     if (this.#paidWeighings === 0 && restMs < EXPIRY_LOOK_MS) return
     const pauseMs = isFull ? WEIGH_IF_FULL_MS : WEIGH_MS
     if (restMs < pauseMs) return this.#later.ask(pauseMs)
-    const oldest = stale.reduce((a, b) => (this.#known(b).weighedAt < this.#known(a).weighedAt ? b : a))
+    const oldest = stale.reduce((a, b) =>
+      this.#weighingOf(b).weighedAt < this.#weighingOf(a).weighedAt ? b : a,
+    )
     void this.#work(oldest, (use) => this.#weighAgain(use))
   }
 
-  #known({ journal: { key, ordinal } }: Listed | Use): KnownColdSegment {
-    // A shared segment is freed only when all its hosts have left it. So on a full disk they go in the same order.
+  #weighingOf({ journal: { key, ordinal } }: Listed | Use): KnownColdSegment {
+    // A shared segment is freed only when all its hosts have left it. So on a full disk, all hosts weigh in the same order.
     const rank = () =>
       this.#init.mesh.quota.isFull ? Number.MAX_SAFE_INTEGER - 1 - ordinal : hash53(this.#init.boot + key)
-    const known = this.#coldSegments
-    return known.get(key) ?? known.set(key, { verdict: undefined, weighedAt: -1 - rank() }).get(key)!
+    const known = this.#coldSegments.get(key) ?? { verdict: undefined, weighedAt: -1 - rank() }
+    this.#coldSegments.set(key, known)
+    return known
   }
 
   /** Whether the journal must be compacted: for an erasure, or because a shard's journal class has changed. */
-  #hasToGo({ journal, listing: { classes } }: Listed): boolean {
-    const registry = this.#init.mesh.registry!
+  #mustCompact({ journal, listing: { classes } }: Listed): boolean {
+    const registry = registryOf(this.#init.mesh)
     // A cold segment waits for its turn [one-segment-at-a-time].
     const isErased = journal.coldSegment
       ? registry.erasure.condemned.includes(journal.key)
@@ -309,40 +318,38 @@ export class Compactor {
   async #weighAgain(use: Use): Promise<void> {
     const weighedAt = this.#changes
     this.#lastWeighedAt = this.#init.clock.now()
-    const verdict = await this.#weigh(use, use.journal.coldSegment!.bytes)
-    Object.assign(this.#known(use), { verdict, weighedAt })
+    const verdict = await this.#weigh(use, coldBytesOf(use.journal))
+    Object.assign(this.#weighingOf(use), { verdict, weighedAt })
     if (verdict === 'keep') this.#paidWeighings = Math.max(0, this.#paidWeighings - 1)
-    else this.#paidWeighings++ // garbage rarely comes alone
+    else this.#paidWeighings++ // Where one segment has garbage, others probably have some.
     if (verdict !== 'compact') return
-    this.#changes++ // tombstones in other segments may become droppable
-    this.#lastWeighedAt -= WEIGH_MS // a host can fill more than one journal in that time
+    this.#changes++ // Tombstones in other segments may be unnecessary after this compaction.
+    this.#lastWeighedAt -= WEIGH_MS // No rest before the next weighing, or a fast host would fill journals faster.
   }
 
   async #weigh({ extent }: Use, bytes: number): Promise<Verdict> {
     if (bytes === 0) return 'compact'
-    const { settings, registry, quota } = this.#init.mesh
+    const { settings, quota } = this.#init.mesh
     const fullAt = (limit: number): number =>
       Math.max(bytes, Math.min(limit, (bytes * settings.journalMaxBlocks) / extent.length))
     const full = fullAt(settings.journalMaxBytes)
-    const grown = fullAt(journalBytesFor(registry!.journals.coldBytes, settings))
+    const grown = fullAt(journalBytesFor(registryOf(this.#init.mesh).journals.coldBytes, settings))
     if (bytes < FEW * full) return 'compact'
-    const { needed, share } = await sleepingBytes(this.#init, this.#compactionWriter, extent)
+    const { needed, share } = await estimateLiveBytes(this.#init, this.#compactionWriter, extent)
     if (needed < FEW * full) return 'compact'
-    if (quota.isFull) return share < SPARSE_IF_FULL ? 'sparse' : 'keep' // Merging small ones frees nothing.
+    if (quota.isFull) return share < SPARSE_IF_FULL ? 'sparse' : 'keep' // Merging small segments frees nothing.
     if (quota.isShort && share < SPARSE_IF_LOW) return 'sparse'
     return needed < Math.max(SPARSE * bytes, SMALL * full, SMALL_OF_GROWN * grown) ? 'sparse' : 'keep'
   }
 
-  /** Every shard of a host gets each of its journals as a segment. Those that have nothing in one that stays drop it. */
+  /** Counts the journal's actors, and trims the shards that have none in it. Each shard lists all journals of its host. */
   async #countAndTrim(use: Use, shards: readonly ShardEntry[]): Promise<void> {
     const present = await countActors(this.#init, use.extent, shards)
-    await this.#trim(
-      use,
-      shards.filter(({ key }) => !present.has(key)),
-    )
+    const absent = shards.filter(({ key }) => !present.has(key))
+    await this.#trim(use, absent)
   }
 
-  /** Stores in the registry what each later owner would have to read otherwise. */
+  /** Stores a cold segment's counts and first due time in the registry, so that later owners need not read it for them. */
   async #survey(use: Use): Promise<void> {
     const { mesh, reader } = this.#init
     const { journal, extent } = use
@@ -376,16 +383,18 @@ export class Compactor {
           (segment) => segment.length > 0 && !residents.isInMemory(segment, shard),
         ),
     )
-    for (const { options } of unread) this.#init.journals.prepare(options.class) // it opens while the names are read
+    for (const { options } of unread) this.#init.journals.prepare(options.class) // The new journal opens meanwhile.
     // Names that are known without reading come first, because the journal may be out of reach.
     const known = [...left.values()].flatMap((shard) =>
       isHashed(shard.key) ? (unread.includes(shard) ? [] : residents.namesIn(shard)) : shard.key,
     )
     const failed = new Set<ShardEntry | undefined>()
+    const isCopied = (shard: ShardEntry): boolean => !failed.has(shard)
     const copy = async (names: readonly ActorKey[]): Promise<void> => {
       if (mesh.quota.isExhausted && !isCheap) throw mesh.quota.error() // [compaction-spares-reserve]
       const own = names.filter((name) => shardOf(name) !== undefined)
-      for (const alike of Map.groupBy(own, (name) => classKey(shardOf(name)!.options.class)).values()) {
+      const classOf = (name: ActorKey) => classKey(must(shardOf(name), 'the shard of a name').options.class)
+      for (const alike of Map.groupBy(own, classOf).values()) {
         const wanted = alike.map(shardOf).find(Boolean)?.options.class
         for (const name of wanted ? await this.#compactionWriter.copy(wanted, alike, journal) : [])
           failed.add(shardOf(name)) // [copy-before-drop]
@@ -393,20 +402,14 @@ export class Compactor {
     }
     for (const names of this.#portionsOf(known)) await copy(names)
     const done = [...left.values()].filter((shard) => !unread.includes(shard))
-    await this.#trim(
-      use,
-      done.filter((shard) => !failed.has(shard)),
-    )
+    await this.#trim(use, done.filter(isCopied))
     for (const { key } of done) left.delete(key)
 
     if (unread.length > 0)
       for await (const page of pagesOfNames(this.#init.reader, use.extent))
         for (const names of mesh.quota.isFull ? this.#portionsOf(page) : [page]) await copy(names)
     await countActors(this.#init, use.extent, unread)
-    await this.#trim(
-      use,
-      unread.filter((shard) => !failed.has(shard)),
-    )
+    await this.#trim(use, unread.filter(isCopied))
     if (failed.size > 0) throw new Error(`some actors could not be copied out of ${journal}`)
   }
 
@@ -443,7 +446,7 @@ export class Compactor {
   }
 }
 
-/** The names with any record in a journal, a few at a time. */
+/** Pages through the names that have any record in a journal. */
 export async function* pagesOfNames(
   reader: JournalReader,
   extent: Extent,
@@ -452,12 +455,13 @@ export async function* pagesOfNames(
     const page = await reader.names(extent, { prefix: '', after, limit: NAMES_AT_A_TIME })
     const names = page.map(([name]) => name)
     yield names
-    if (names.length < NAMES_AT_A_TIME) return
-    after = names.at(-1)!
+    const last = names.at(-1)
+    if (last === undefined || names.length < NAMES_AT_A_TIME) return
+    after = last
   }
 }
 
-/** [count-before-drop]. Resolves with the shards that have records in the journal. */
+/** Reports the journal's creations and deletions [count-before-drop]. Resolves with the shards that have records in it. */
 export async function countActors(
   { mesh, reader }: Pick<CompactionParts, 'mesh' | 'reader'>,
   extent: Extent,

@@ -26,13 +26,13 @@ export interface StoredName<Writer = RecordWriter> {
   readonly key: ActorKey
   readonly shard: ShardEntry
   readonly activation: Writer | undefined
-  /** Its newest record. Undefined if it has none. */
+  /** The name's newest record. Undefined if it has none. */
   readonly last: Pick<Passive, 'incarnation' | 'sequence' | 'absence' | 'endedAt' | 'isHalted'> | undefined
-  /** Where its newest acknowledged record is, if that is known. */
+  /** The journal of the newest acknowledged record, if that is known. */
   readonly journal: LogKey | undefined
-  /** Defined if it was found in a segment. */
+  /** Defined if a lookup has found the name in a segment. */
   readonly newest?: Newest | undefined
-  /** Its chain. See {@link ActorLog.written} if it is loaded. */
+  /** The last link of the name's chain. For a loaded actor, that is {@link ActorLog.written}. */
   readonly written?: Link | undefined
 }
 

@@ -2,6 +2,7 @@
 // this follows the changes of the lists, and looks for a journal's shards only when there is work on it.
 
 import type { ActorKey, LogKey } from '../../../../mesh/ids.ts'
+import { invariant, must } from '../../../../mesh/invariant.ts'
 import { classKey } from '../../../../mesh/registry/class.ts'
 import { addCount, difference } from '../../../../mesh/registry/segment-lists.ts'
 import type { JournalEntry, RegistryState, Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
@@ -14,15 +15,15 @@ export const segmentsIn = (
 
 /** How the shards list one journal now. */
 export interface Listing {
-  /** Their segments in it, with reference counts. */
+  /** The shards' segments in the journal, with reference counts. */
   readonly segments: Map<Segment, number>
-  /** The keys of the journal classes that they ask for, likewise. */
+  /** The keys of the journal classes that the shards ask for, with reference counts. */
   readonly classes: Map<string, number>
   /** How many of the segments have no survey. */
   unsurveyed: number
-  /** How many have records of a former owner. */
+  /** How many of the segments have records of a former owner. */
   inherited: number
-  /** Rises when a shard gets a segment in it, comes here with one, or has lost records. */
+  /** Rises when a shard gets a segment in the journal, comes here with one, or has lost records. */
   arrivals: number
 }
 
@@ -56,7 +57,7 @@ export class Uses {
     this.#shardsNow = shards
   }
 
-  /** Valid until the next `await`. */
+  /** The listing of each journal. The result is updated in place, so it holds only until the next `await`. */
   listings(): ReadonlyMap<LogKey, Listing> {
     const before = this.#shards
     this.#shards = new Map(this.#shardsNow().map((shard) => [shard.key, shard]))
@@ -66,7 +67,7 @@ export class Uses {
     return this.#listings
   }
 
-  /** Undefined if no shard lists it. */
+  /** The journal with the shards that list it now. Undefined if none does. */
   of(key: LogKey): Use | undefined {
     const journal = this.#mesh.registry?.journals.get(key)
     return journal && useOf(journal, this.#shardsNow())
@@ -83,7 +84,7 @@ export class Uses {
     const known = new Set(hasStayed ? removed.map(({ ordinal, epoch }) => `${ordinal} ${epoch}`) : [])
     for (const { journal, ordinal, epoch } of added)
       if (!hasStayed || !known.has(`${ordinal} ${epoch}`))
-        this.#listings.get(journal)!.arrivals = this.#updates
+        must(this.#listings.get(journal), 'the listing of a segment').arrivals = this.#updates
   }
 
   #count({ options, epoch }: ShardEntry, segments: readonly Segment[], by: 1 | -1): void {
@@ -93,14 +94,15 @@ export class Uses {
       addCount(listing.segments, segment, by)
       if (!segment.survey) listing.unsurveyed += by
       if (segment.epoch < epoch && segment.length > 0) listing.inherited += by
+      invariant(listing.unsurveyed >= 0 && listing.inherited >= 0, 'only a counted segment is subtracted')
       addCount(listing.classes, wanted, by)
       if (listing.segments.size === 0) this.#listings.delete(segment.journal)
     }
   }
 
   #add(journal: LogKey): Listing {
-    return this.#listings
-      .set(journal, { segments: new Map(), classes: new Map(), unsurveyed: 0, inherited: 0, arrivals: 0 })
-      .get(journal)!
+    const listing = { segments: new Map(), classes: new Map(), unsurveyed: 0, inherited: 0, arrivals: 0 }
+    this.#listings.set(journal, listing)
+    return listing
   }
 }

@@ -18,12 +18,13 @@ import type { Contents, JournalInventory, Trace } from '../../../../checkpoint/r
 import { type Absence, type Base, NEVER } from '../../../../checkpoint/records/records.ts'
 import type { Throttle } from '../../../../checkpoint/records/slices.ts'
 import type { Change, SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
+import { must } from '../../../../mesh/invariant.ts'
 
 /** Names in one write. Preparing it takes some milliseconds. */
 const NAMES_PER_WRITE = 256
-/** Changing the rows of a name costs as much as inventorying this many records in memory. */
+/** For the throttle: changing the rows of a name costs as much as inventorying this many records in memory. */
 const NAME_RECORDS = 8
-/** Enough for every safe integer. */
+/** The width of a time in a key. In base 36, it is enough for every safe integer. */
 const DIGITS = 11
 /** Sorts after every name, because no name is this long. */
 const LAST = '\uffff'.repeat(513)
@@ -56,13 +57,17 @@ export interface NamePage extends NameSpan {
   readonly limit: number
 }
 
-/** An actor that was active is due at once. Its last block's number serves as its time, which keeps the order of calls. */
+/** An actor that was awake has no `wakeAt`. Its last block's number is its time: long past, and in the order of the calls. */
 export type Due = readonly [at: number, actor: ActorKey]
 
 /** Sorts before every entry. */
 export const FIRST_DUE: Due = [0, '' as ActorKey]
 
-export const dueOf = ({ wakeAt, blocks }: Trace): number => wakeAt ?? blocks.at(-1)!
+/** The number of the block with the newest record of a trace or link. */
+export const lastBlockOf = ({ blocks }: Pick<Trace, 'blocks'>): number =>
+  must(blocks.at(-1), 'the block of a record')
+
+export const dueOf = (trace: Trace): number => trace.wakeAt ?? lastBlockOf(trace)
 
 /** The times under which an actor is listed. */
 export const timesOf = (trace: Trace): readonly number[] => [
@@ -112,17 +117,17 @@ export class ColdSegmentInventory {
     return rows.map(([, value]) => decode(value) as Extent & { isComplete: boolean })
   }
 
-  /** `inventory` has read all of the cold segment. Only one cold segment may be added or removed at a time. */
+  /** `inventory` must have read all of the cold segment. Only one cold segment may be added or removed at a time. */
   async add(extent: Extent, inventory: JournalInventory, summary: Summary): Promise<void> {
     const { ordinal, length } = extent
     const names = [...inventory.actors()]
-    await this.#table.write([lineOf(extent, false)]) // [only-complete-inventory]
+    await this.#table.write([extentRow(extent, false)]) // [only-complete-inventory]
     for (let from = 0; from < names.length; from += NAMES_PER_WRITE) {
       const changes: Change[] = []
       for (const [actor, others] of await this.find(names.slice(from, from + NAMES_PER_WRITE))) {
         await this.#throttle(NAME_RECORDS)
         const traces = inventory.traces(actor, length)
-        changes.push(rowOf(actor, [...others, ...traces.map((trace) => ({ ...trace, ordinal }))]))
+        changes.push(nameRow(actor, [...others, ...traces.map((trace) => ({ ...trace, ordinal }))]))
         changes.push([
           within('j', ordinal) + actor,
           encode([inventory.blocks(actor, length), inventory.contents(actor, length)] satisfies NameLine),
@@ -132,32 +137,28 @@ export class ColdSegmentInventory {
       }
       await this.#table.write(changes)
     }
-    await this.#table.write([[`s${ordinal}`, encode(summary)], lineOf(extent, true)])
+    await this.#table.write([[`s${ordinal}`, encode(summary)], extentRow(extent, true)])
   }
 
   async remove(extent: Extent): Promise<void> {
     const { ordinal } = extent
-    await this.#table.write([lineOf(extent, false)]) // [only-complete-inventory]
+    await this.#table.write([extentRow(extent, false)]) // [only-complete-inventory]
     for (let after = ''; ; ) {
       const page = await this.namesIn(ordinal, { prefix: '', after, limit: NAMES_PER_WRITE })
       const names = page.map(([name]) => name)
-      if (names.length === 0) return this.#table.write([[`s${ordinal}`], [`a${ordinal}`]])
+      const last = names.at(-1)
+      if (last === undefined) return this.#table.write([[`s${ordinal}`], [`a${ordinal}`]])
       const changes: Change[] = []
       for (const [actor, traces] of await this.find(names)) {
         await this.#throttle(NAME_RECORDS)
-        changes.push(
-          rowOf(
-            actor,
-            traces.filter((trace) => trace.ordinal !== ordinal),
-          ),
-          [within('j', ordinal) + actor],
-        )
+        const others = traces.filter((trace) => trace.ordinal !== ordinal)
+        changes.push(nameRow(actor, others), [within('j', ordinal) + actor])
         for (const trace of traces)
           if (trace.ordinal === ordinal)
             for (const at of timesOf(trace)) changes.push([within('t', ordinal) + digits(at) + actor])
       }
       await this.#table.write(changes)
-      after = names.at(-1)!
+      after = last
     }
   }
 
@@ -201,68 +202,45 @@ export class ColdSegmentInventory {
   }
 }
 
-const lineOf = ({ journal, ordinal, length }: Extent, isComplete: boolean): Change => [
+const extentRow = ({ journal, ordinal, length }: Extent, isComplete: boolean): Change => [
   `a${ordinal}`,
   encode({ journal, ordinal, length, isComplete }),
 ]
 
-function rowOf(actor: ActorKey, traces: readonly PlacedTrace[]): Change {
+function nameRow(actor: ActorKey, traces: readonly PlacedTrace[]): Change {
   const lines = traces.map(
-    ({
-      ordinal,
-      incarnation,
-      epoch,
-      sequence,
-      blocks,
-      wakeAt = null,
-      absence = null,
-      endedAt = null,
-      hasWaitingWork = false,
-      isHalted = false,
-      base = null,
-    }): TraceLine => [
-      ordinal,
-      incarnation,
-      epoch,
-      sequence,
-      blocks,
-      wakeAt,
-      absence,
-      endedAt,
-      hasWaitingWork,
-      isHalted,
-      base,
+    (trace): TraceLine => [
+      trace.ordinal,
+      trace.incarnation,
+      trace.epoch,
+      trace.sequence,
+      trace.blocks,
+      trace.wakeAt ?? null,
+      trace.absence ?? null,
+      trace.endedAt ?? null,
+      trace.hasWaitingWork ?? false,
+      trace.isHalted ?? false,
+      trace.base ?? null,
     ],
   )
   return lines.length === 0 ? [`n${actor}`] : [`n${actor}`, encode(lines)]
 }
 
 const tracesIn = (value: Uint8Array | undefined): readonly PlacedTrace[] =>
-  value === undefined
-    ? []
-    : (decode(value) as TraceLine[]).map(
-        ([
-          ordinal,
-          incarnation,
-          epoch,
-          sequence,
-          blocks,
-          wakeAt,
-          absence,
-          endedAt,
-          hasWaitingWork,
-          isHalted,
-          base,
-        ]) => ({
-          ordinal,
-          incarnation,
-          epoch,
-          sequence,
-          blocks,
-          wakeAt: wakeAt ?? undefined,
-          ...(absence && { absence, endedAt: endedAt ?? undefined }),
-          ...(hasWaitingWork && { hasWaitingWork }),
-          ...(isHalted && { isHalted }),
-          ...(base && { base }),
-        }),
-      )
+  value === undefined ? [] : (decode(value) as TraceLine[]).map(traceOf)
+
+function traceOf([ordinal, incarnation, epoch, sequence, blocks, ...tags]: TraceLine): PlacedTrace {
+  const [wakeAt, absence, endedAt, hasWaitingWork, isHalted, base] = tags
+  return {
+    ordinal,
+    incarnation,
+    epoch,
+    sequence,
+    blocks,
+    wakeAt: wakeAt ?? undefined,
+    ...(absence && { absence, endedAt: endedAt ?? undefined }),
+    ...(hasWaitingWork && { hasWaitingWork }),
+    ...(isHalted && { isHalted }),
+    ...(base && { base }),
+  }
+}

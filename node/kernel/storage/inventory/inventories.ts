@@ -4,8 +4,8 @@
 // Each answer is undefined if this store lacks blocks that it would depend on.
 //
 // - [replicas-inventory-ahead] A replica inventories the open journals of hosts with many actors while they grow. So it
-//   can take over their shards at once. Such journals become cold segments, and would be inventoried then anyway. So it
-//   does in a mesh with so much data that its journals have grown.
+//   can take over their shards at once. Such journals become cold segments, and would be inventoried then anyway. It reads
+//   ahead in all open journals once the mesh has so much data that its journals have grown.
 // - [awaited-inventory-does-not-rest] Inventorying is background work, except while a call or an alarm may be waiting for it.
 //   Memory waits for it, too, if a cold segment has very many names: they leave memory only when they are on disk.
 
@@ -15,13 +15,16 @@ import { UnreadableBlock } from '../../../../checkpoint/records/records.ts'
 import type { Throttle } from '../../../../checkpoint/records/slices.ts'
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
 import { placeOf, type SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
-import { type ActorKey, type BootId, compareIds, type LogKey } from '../../../../mesh/ids.ts'
+import { type ActorKey, type BootId, compareIds, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
+import { invariant, must } from '../../../../mesh/invariant.ts'
 import { journalBytesFor } from '../../../../mesh/logs/journal-size.ts'
+import { sameClass } from '../../../../mesh/registry/class.ts'
 import { sizeOf } from '../../../../mesh/registry/shard-table.ts'
-import type { JournalEntry, Tally } from '../../../../mesh/registry/types.ts'
-import type { MeshHandle } from '../../../driver/mesh-handle.ts'
+import type { JournalEntry, ShardEntry, Tally } from '../../../../mesh/registry/types.ts'
+import { type MeshHandle, registryOf } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { Debounce, Signal } from '../../../ports/timing.ts'
+import type { ActorTypes } from '../../type/known-types.ts'
 import {
   ColdSegmentInventory,
   type Due,
@@ -36,11 +39,11 @@ import {
 } from './cold-segment-inventory.ts'
 import type { Rows } from './journal-requests.ts'
 
-const AGAIN_MS = 5000
+const RETRY_MS = 5000
 const AHEAD_EVERY_MS = 1000
-/** With fewer actors, their newest records are near the end of a journal, and the rest is history. */
+/** Replicas read ahead for a host with this many actors. With fewer, a take-over needs only the end of the journal. */
 const MANY_ACTORS = 2000
-/** They take some megabytes at each replica, and twice as much at their host. */
+/** An inventory of this many names goes to disk without rests. It takes megabytes at each replica, and twice that at the host. */
 const MANY_NAMES = 30_000
 /** Awaited inventorying still yields to the event loop after this many records, which take some milliseconds. */
 const RECORDS_PER_SLICE = 2048
@@ -52,7 +55,7 @@ export interface InventoriesInit {
   readonly clock: Clock
   readonly pause: () => Promise<void>
   readonly keep: KeepBlock
-  /** Another cold segment is in the inventory on disk. */
+  /** Called when another cold segment is in the inventory on disk. */
   readonly added: () => void
   readonly failed: (error: unknown) => void
 }
@@ -64,16 +67,16 @@ export class Inventories {
   readonly #init: InventoriesInit
   readonly #disk: ColdSegmentInventory
   readonly #recent = new Map<LogKey, JournalInventory>()
-  /** The cold segments that are complete on disk. A new object after each change, so that a reader can tell. */
+  /** The cold segments that are complete on disk. Each change makes a new map, so that `#read` can tell that there was one. */
   #onDisk: ReadonlyMap<LogKey, Extent> = new Map()
   #ordinals: { readonly of: object; readonly all: readonly number[] } | undefined
   #isLoaded = false
-  /** The last revision of the journals with which the inventory on disk agreed. */
+  /** The last `revision` of the registry's journals with which the inventory on disk agreed. */
   #followed: object | undefined
   readonly #adding = new Map<LogKey, Promise<boolean>>()
   /** Serialises changes of the inventory on disk. */
   #turn: Promise<unknown> = Promise.resolve()
-  readonly #again: Debounce
+  readonly #retry: Debounce
   readonly #ahead: Debounce
   #isReadingAhead = false
   /** The last list of due times that was made of each recent journal. */
@@ -91,7 +94,7 @@ export class Inventories {
     this.#disk = new ColdSegmentInventory(init.table, this.#throttle)
     this.#hurry = new Signal(init.clock)
     this.#ahead = new Debounce(init.clock, AHEAD_EVERY_MS, () => void this.#readAhead())
-    this.#again = new Debounce(init.clock, AGAIN_MS, () => {
+    this.#retry = new Debounce(init.clock, RETRY_MS, () => {
       this.#followed = undefined
       this.registryChanged()
     })
@@ -103,25 +106,25 @@ export class Inventories {
 
   registryChanged(): void {
     const { registry, self, admitted } = this.#init.mesh
-    if (registry === undefined || !admitted) return // until then, the registry may be an old one
+    if (registry === undefined || !admitted) return // Before admission, the registry may be an old one.
     for (const journal of this.#recent.keys())
       if (!registry.journals.has(journal)) this.#recent.delete(journal)
     if (!this.#isReadingAhead && !this.#stopped) this.#ahead.ask()
     if (registry.journals.revision === this.#followed) return
     this.#followed = registry.journals.revision
     for (const extent of this.#onDisk.values()) if (!this.#isWanted(extent)) this.#remove(extent)
-    const store = registry.peers.get(self)!.store
+    const { store } = must(registry.peers.get(self), 'the entry of an admitted peer')
     for (const { key, coldSegment, boot } of registry.journals.values()) {
       const isHeld =
         coldSegment?.whole.includes(store) ||
         (coldSegment && (boot === this.#init.mesh.boot || this.#recent.has(key)))
       if (!isHeld || this.#onDisk.has(key)) continue
       this.#followed = undefined
-      this.#add(key).catch(() => this.#stopped || this.#again.ask())
+      this.#add(key).catch(() => this.#stopped || this.#retry.ask())
     }
   }
 
-  /** [replicas-inventory-ahead] */
+  /** Inventories the new blocks of other hosts' open journals, so that a take-over need not [replicas-inventory-ahead]. */
   async #readAhead(): Promise<void> {
     const { mesh, store } = this.#init
     const actors = new Map<BootId | null, number>()
@@ -136,15 +139,27 @@ export class Inventories {
       replicas.some(({ peer }) => peer === mesh.self)
     const wanted = (mesh.registry?.journals.recent() ?? []).filter(isWanted)
     this.#isReadingAhead = true
-    // A request that depends on an unreadable block reports it.
+    // Errors are ignored here, because a request that depends on an unreadable block reports it.
     await Promise.allSettled(wanted.map(async ({ key }) => this.#recentOf(key).read(await store.length(key))))
     this.#isReadingAhead = false
     if (wanted.length > 0 && !this.#stopped) this.#ahead.ask()
   }
 
-  /** Inventories all that this store has of a recent journal, because its actors may come here at any moment. */
-  async prepare(journal: LogKey): Promise<void> {
-    await this.#awaiting(this.#recentOf(journal).read(await this.#init.store.length(journal)))
+  /**
+   * A peer that has sealed the journal of a lost host will probably get some of its actors (placement/hosts.ts). While the head
+   * commits that, the peer inventories the journal, so that they start sooner. The peer opens no journal of its own yet: if no
+   * actor came, its own recovery would still need the replicas of that empty journal.
+   */
+  async headStart(sealed: LogKey, types: ActorTypes): Promise<void> {
+    const { mesh, store } = this.#init
+    const { registry } = mesh
+    const journal = registry?.journals.get(sealed)
+    const self = registry?.peers.get(mesh.self)
+    if (!registry || !journal || journal.boot === mesh.boot || !self?.canHost || self.leaving) return
+    const mayCome = ({ key, owner, options }: ShardEntry) =>
+      owner === journal.boot && sameClass(options.class, journal.class) && types.find(typeOfActor(key))
+    if (registry.shards.values().some(mayCome))
+      await this.#awaiting(this.#recentOf(sealed).read(await store.length(sealed)))
   }
 
   readonly #throttle: Throttle = (records, bytes) => {
@@ -159,7 +174,7 @@ export class Inventories {
     return pause()
   }
 
-  /** [awaited-inventory-does-not-rest] */
+  /** Lifts the throttle until `work` has settled, because a request waits for it [awaited-inventory-does-not-rest]. */
   #awaiting<Result>(work: Promise<Result>): Promise<Result> {
     this.#awaited++
     this.#hurry.raise()
@@ -169,12 +184,12 @@ export class Inventories {
   /** Resolves when the files of the inventory have nothing of retired journals. */
   async purge(): Promise<void> {
     await this.#inTurn(() => this.#load())
-    await this.#inTurn(() => this.#guarded(this.#init.table.purge()))
+    await this.#inTurn(() => this.#discardOnFailure(this.#init.table.purge()))
   }
 
   stop(): void {
     this.#stopped = true
-    this.#again.stop()
+    this.#retry.stop()
     this.#ahead.stop()
   }
 
@@ -188,7 +203,7 @@ export class Inventories {
     } catch (error) {
       if (!(error instanceof UnreadableBlock)) throw error
       const alone = await Promise.allSettled(actors.map((actor) => this.#findAll(extent, [actor])))
-      const readable = actors.filter((_, n) => alone[n]!.status === 'fulfilled')
+      const readable = actors.filter((_, n) => alone[n]?.status === 'fulfilled')
       if (readable.length === 0) throw error
       return this.#findAll(extent, readable)
     }
@@ -204,13 +219,13 @@ export class Inventories {
   }
 
   /**
-   * The same for a range of names. The length 0 stands for all that this store has. The journal's writer knows better, and
-   * passes the `acknowledged` length: a later creation or deletion may still be lost with it [read-only-committed].
+   * Like {@link find}, for a range of names. The length 0 stands for all that this store has. The journal's writer passes the
+   * `acknowledged` length instead, because a creation or deletion beyond it may still be lost [read-only-committed].
    */
   async range(asked: Extent, range: NameRange, acknowledged?: number): Promise<Rows | undefined> {
     const length = asked.length || (acknowledged ?? (await this.#init.store.length(asked.journal)))
     const extent = { ...asked, length }
-    // A retired journal would look empty.
+    // A retired journal would look empty, so give no answer.
     const { registry } = this.#init.mesh
     if (registry && asked.ordinal < registry.nextOrdinal && !registry.journals.has(asked.journal))
       return undefined
@@ -221,7 +236,7 @@ export class Inventories {
     )
   }
 
-  /** The names with any record in that very journal. */
+  /** The names with any record in this one journal. Unlike {@link range}, the answer covers no other journals. */
   names(extent: Extent, range: NameRange): Promise<readonly NameContents[] | undefined> {
     return this.#answer(
       extent,
@@ -231,7 +246,7 @@ export class Inventories {
     )
   }
 
-  /** The first names of a span with any record in that very journal, each with the blocks of its records. */
+  /** The first names of a span that have records in this one journal, each with the numbers of its blocks. */
   places(extent: Extent, page: NamePage): Promise<readonly NameBlocks[] | undefined> {
     const { ordinal, length } = extent
     return this.#answer(
@@ -249,7 +264,7 @@ export class Inventories {
     )
   }
 
-  /** `isUrgent`: the request has a time-out, after which the work on a recent journal would begin again. */
+  /** The journal's shards and their tallies. `isUrgent` lifts the throttle for a peer's request, which would time out. */
   async summary(extent: Extent, isUrgent = false): Promise<Summary | undefined> {
     // Only compaction asks, which can wait for the background.
     if (!this.#onDisk.has(extent.journal) && this.#coldExtent(extent.journal)) await this.#add(extent.journal)
@@ -263,16 +278,17 @@ export class Inventories {
     )
   }
 
-  /** The actors that are due next after that one. */
+  /** The next `limit` entries of the journal's list of due times, after the entry `after`. */
   due(extent: Extent, after: Due, limit: number): Promise<readonly Due[] | undefined> {
     return this.#answer(
       extent,
       (disk) => disk.due(extent.ordinal, after, limit),
       async (inventory) => {
         const { length } = extent
-        if (this.#dueLists.get(inventory)?.length !== length)
-          this.#dueLists.set(inventory, { length, lines: this.#awaiting(this.#dueIn(inventory, length)) })
-        const lines = await this.#dueLists.get(inventory)!.lines
+        let list = this.#dueLists.get(inventory)
+        if (list?.length !== length) list = { length, lines: this.#awaiting(this.#dueIn(inventory, length)) }
+        this.#dueLists.set(inventory, list)
+        const lines = await list.lines
         const first = lines.findIndex((line) => compareDue(line, after) > 0)
         return first < 0 ? [] : lines.slice(first, first + limit)
       },
@@ -288,7 +304,7 @@ export class Inventories {
     return lines.sort(compareDue)
   }
 
-  /** `actors`: only their newest traces are needed. */
+  /** Answers from disk or memory, and inventories first if necessary. With `actors`, reads only up to their newest traces. */
   async #answer<Answer>(
     { journal, length }: Extent,
     onDisk: (disk: ColdSegmentInventory, ordinals: readonly number[]) => Promise<Answer>,
@@ -296,7 +312,7 @@ export class Inventories {
     actors: readonly (ActorKey | undefined)[] = [undefined],
   ): Promise<Answer | undefined> {
     if (this.#onDisk.has(journal)) return this.#read(journal, onDisk)
-    // There may be more cold segments than fit into memory.
+    // A cold segment is answered only from the disk, because there may be more of them than fit into memory.
     if (!this.#recent.has(journal) && this.#coldExtent(journal) !== undefined)
       return (await this.#awaiting(this.#add(journal))) ? this.#read(journal, onDisk) : undefined
     const inventory = this.#recentOf(journal)
@@ -315,7 +331,7 @@ export class Inventories {
     return inventory
   }
 
-  /** Only cold segments that were complete all the while count [only-complete-inventory]. */
+  /** Reads again if `#onDisk` has changed meanwhile, because rows may have been half removed [only-complete-inventory]. */
   async #read<Answer>(
     journal: LogKey,
     read: (disk: ColdSegmentInventory, ordinals: readonly number[]) => Promise<Answer>,
@@ -324,13 +340,13 @@ export class Inventories {
       if (this.#ordinals?.of !== before)
         this.#ordinals = { of: before, all: Array.from(before.values(), ({ ordinal }) => ordinal) }
       const answer = read(this.#disk, this.#ordinals.all)
-      await answer.catch(() => {}) // it may fail only because its rows were removed meanwhile
-      if (before === this.#onDisk) return this.#guarded(answer)
+      await answer.catch(() => {}) // If rows were removed meanwhile, a failure is no damage.
+      if (before === this.#onDisk) return this.#discardOnFailure(answer)
     }
     return undefined
   }
 
-  /** Resolves with false if it is no cold segment, or this store lacks a part of it. */
+  /** Adds the journal to the inventory on disk. False if it is no cold segment, or this store lacks a part of it. */
   #add(journal: LogKey): Promise<boolean> {
     const adding =
       this.#adding.get(journal) ?? this.#addIfHeld(journal).finally(() => this.#adding.delete(journal))
@@ -342,7 +358,7 @@ export class Inventories {
     const extent = this.#coldExtent(journal)
     if (extent === undefined) return false
     if (!this.#isLoaded) await this.#inTurn(() => this.#load())
-    if (this.#onDisk.has(journal)) return true // So a start opens no log that is inventoried.
+    if (this.#onDisk.has(journal)) return true // Checked first, so that a start opens no inventoried log.
     if ((await this.#init.store.length(journal)) < extent.length) return false
     const { registry, background } = this.#init.mesh
     const bytes = registry?.journals.get(journal)?.coldSegment?.bytes ?? 0
@@ -359,10 +375,13 @@ export class Inventories {
     const { journal, length } = extent
     if (!this.#isWanted(extent) || this.#stopped) return
     const inventory = this.#recentOf(journal)
+    invariant(this.#writing === undefined, 'one inventory is written to disk at a time', this.#init.mesh)
     this.#writing = inventory
     try {
       if (!(await inventory.read(length))) return
-      await this.#guarded(this.#disk.add(extent, inventory, await this.#summaryOf(inventory, length)))
+      await this.#discardOnFailure(
+        this.#disk.add(extent, inventory, await this.#summaryOf(inventory, length)),
+      )
     } finally {
       this.#writing = undefined
     }
@@ -374,7 +393,7 @@ export class Inventories {
 
   async #load(): Promise<void> {
     if (this.#isLoaded) return
-    const found = await this.#guarded(this.#disk.list())
+    const found = await this.#discardOnFailure(this.#disk.list())
     this.#isLoaded = true
     this.#onDisk = new Map(found.map((extent) => [extent.journal, extent]))
     for (const extent of found) if (!extent.isComplete || !this.#isWanted(extent)) this.#remove(extent)
@@ -382,10 +401,10 @@ export class Inventories {
 
   #remove(extent: Extent): void {
     this.#onDisk = new Map([...this.#onDisk].filter(([journal]) => journal !== extent.journal))
-    this.#inTurn(() => this.#guarded(this.#disk.remove(extent))).catch(() => {}) // a failure discards the whole inventory
+    this.#inTurn(() => this.#discardOnFailure(this.#disk.remove(extent))).catch(() => {}) // A failure has discarded everything.
   }
 
-  async #guarded<Result>(work: Promise<Result>): Promise<Result> {
+  async #discardOnFailure<Result>(work: Promise<Result>): Promise<Result> {
     try {
       return await work
     } catch (cause) {
@@ -399,7 +418,7 @@ export class Inventories {
   #discard(cause: unknown): void {
     this.#init.failed(cause)
     this.#onDisk = new Map()
-    this.#again.ask()
+    this.#retry.ask()
     this.#inTurn(() => {
       this.#onDisk = new Map()
       this.#isLoaded = false
@@ -413,7 +432,7 @@ export class Inventories {
     return done
   }
 
-  /** An accepted loss can shorten a cold segment. */
+  /** Whether the registry still has the cold segment with this length. An accepted data loss can shorten it. */
   #isWanted({ journal, length }: Extent): boolean {
     return this.#coldExtent(journal)?.length === length
   }
@@ -426,12 +445,13 @@ export class Inventories {
   }
 
   async #summaryOf(inventory: JournalInventory, length: number): Promise<Summary> {
-    const { shards } = this.#init.mesh.registry!
+    const { shards } = registryOf(this.#init.mesh)
     const found = new Map<ActorKey, Map<number, Tally>>()
     for (const actor of inventory.actors()) {
       await this.#throttle(1)
       const shard = shards.keyOf(actor)
-      const newest = found.get(shard) ?? found.set(shard, new Map()).get(shard)!
+      const newest = found.get(shard) ?? new Map<number, Tally>()
+      found.set(shard, newest)
       for (const [epoch, created, deleted] of inventory.tallies(actor, length)) {
         const before = newest.get(epoch) ?? [epoch, 0, 0]
         newest.set(epoch, [epoch, Math.max(created, before[1]), Math.max(deleted, before[2])])

@@ -90,5 +90,5 @@ export const BLOCKS = requestType(
   list(bytes),
 )
 
-/** To the writer of an open journal: how much of it is acknowledged? */
+/** Asks the writer of an open journal how many of its blocks are acknowledged. */
 export const LENGTH = requestType('length', journal, count)

@@ -4,7 +4,7 @@
 import { kept } from '../../../../checkpoint/records/kept.ts'
 import type { LogKey } from '../../../../mesh/ids.ts'
 
-/** About as many blocks of small actors as the cache takes. */
+/** `offer` remembers this many blocks, which is about as many as the cache takes if actors are small. */
 const MOST_OFFERED = 512
 
 export class BlockCache {
@@ -43,7 +43,7 @@ export class BlockCache {
   }
 
   /**
-   * Like {@link set}, but only for a block that was offered a moment ago, too. Most are read for a single actor. They would
+   * Like {@link set}, but only for a block that is offered a second time. Most blocks are read for a single actor. They would
    * stay just long enough to leave V8's young generation, and so cause a full garbage collection every few seconds.
    */
   offer(journal: LogKey, blockNumber: number, block: Uint8Array): Uint8Array {
@@ -51,7 +51,7 @@ export class BlockCache {
     if (this.#offered.delete(key)) return this.set(journal, blockNumber, block)
     if (this.#offered.size >= MOST_OFFERED) this.#offered.clear()
     this.#offered.add(key)
-    return new Uint8Array(block.buffer, block.byteOffset, block.length) // The decoder tells a Buffer from other bytes.
+    return new Uint8Array(block.buffer, block.byteOffset, block.length) // The decoder treats a Buffer differently.
   }
 
   #shrink(): void {

@@ -44,12 +44,12 @@ export class CombinedFetch<Key, Value> {
     while (this.#wanted.size > 0) {
       const asked = [...this.#wanted.keys()].slice(0, this.#atATime)
       try {
-        const brought = await this.#ask(asked)
-        if (!asked.some((key) => brought.has(key))) throw new Error('sent nothing of what it was asked for')
-        for (const [key, value] of brought) this.#take(key)?.resolve(value)
+        const received = await this.#ask(asked)
+        if (!asked.some((key) => received.has(key))) throw new Error('sent nothing of what it was asked for')
+        for (const [key, value] of received) this.#take(key)?.resolve(value)
       } catch (error) {
-        const inVain = error instanceof SilentPeer ? [...this.#wanted.keys()] : asked
-        for (const key of inVain) this.#take(key)?.reject(error)
+        const failed = error instanceof SilentPeer ? [...this.#wanted.keys()] : asked
+        for (const key of failed) this.#take(key)?.reject(error)
       }
     }
     this.#asking = false
@@ -62,10 +62,10 @@ export class CombinedFetch<Key, Value> {
   }
 }
 
-/** Batched fetches, by a name for the peer and the journal that they ask about. */
+/** The running fetches, by a key that names their peer and journal. */
 export type Fetches<Key, Value> = Map<string, CombinedFetch<Key, Value>>
 
-/** The running fetch of that name, or a new one. Others that nobody waits for are dropped. */
+/** Returns the fetch under `name`, or makes one. Also drops idle fetches, so that the map does not grow. */
 export function fetchOf<Key, Value>(
   fetches: Fetches<Key, Value>,
   name: string,

@@ -12,6 +12,7 @@ import type { Link } from '../../../../checkpoint/records/links.ts'
 import { DamagedCopyError } from '../../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
 import { type ActorKey, type LogKey, type PeerId, peerOfBoot } from '../../../../mesh/ids.ts'
+import { must } from '../../../../mesh/invariant.ts'
 import { Reach } from '../../../../mesh/membership/reach.ts'
 import { knownNames } from '../../../../mesh/peer-names.ts'
 import { MeshUnavailableError } from '../../../api/errors.ts'
@@ -59,6 +60,10 @@ const SCAN_BLOCKS = 128
 /** No reachable peer could read the journal. `message` names the peers that were asked, with their answers. */
 export class SegmentUnreachable extends MeshUnavailableError {}
 
+/** Whether only this peer's copy has failed, so that another replica may answer. */
+const isLocalFault = (error: unknown): error is Error =>
+  error instanceof DamagedCopyError || error instanceof SegmentUnreachable || error instanceof InventoryFailed
+
 const atOnce = async (): Promise<void> => {}
 
 /** The traces of one name in the journals with these ordinals. */
@@ -68,11 +73,14 @@ export interface Traced {
 }
 
 const sets = new WeakMap<readonly number[], ReadonlySet<number>>()
-/** The inventory on disk answers with the same list until its cold segments change. */
-const setOf = (ordinals: readonly number[]): ReadonlySet<number> =>
-  sets.get(ordinals) ?? sets.set(ordinals, new Set(ordinals)).get(ordinals)!
+/** Cached by identity, because the inventory on disk answers with the same long list until its cold segments change. */
+function setOf(ordinals: readonly number[]): ReadonlySet<number> {
+  const set = sets.get(ordinals) ?? new Set(ordinals)
+  sets.set(ordinals, set)
+  return set
+}
 
-/** Without the other fields of a segment, which would travel with each request. */
+/** Strips the other fields of a segment, which would otherwise travel with each request. */
 const extentOf = ({ journal, ordinal, length }: Extent): Extent => ({ journal, ordinal, length })
 
 export class JournalReader {
@@ -82,7 +90,7 @@ export class JournalReader {
   readonly #clock: Clock
   readonly #inventories: Inventories
   readonly #cache: BlockCache
-  /** Running fetches of blocks, by peer, which can be this one, and journal. */
+  /** Running fetches of blocks, by peer and journal. Reads of this peer's own store are batched too. */
   readonly #fetches: Fetches<number, Uint8Array> = new Map()
   /** Running requests for the traces of actors, by peer, journal and length. Undefined: this peer's own store cannot say. */
   readonly #traces: Fetches<ActorKey, Traced | undefined> = new Map()
@@ -115,18 +123,18 @@ export class JournalReader {
     return blocks
   }
 
-  /** The bytes of the local replica, which under load may lag by some blocks. 0 if it has only half of them, or fewer. */
+  /** The bytes of the local replica, which may lag by some blocks. 0 if it has at most half of the journal's blocks. */
   async sizeHere({ journal, length }: Extent): Promise<number> {
     return length === 0 || (await this.#store.length(journal)) <= length / 2 ? 0 : this.#store.size(journal)
   }
 
-  // inventories.ts explains the next six. They throw SegmentUnreachable.
+  // The next six ask the local `Inventories`, which explains them, and then other replicas. They throw SegmentUnreachable.
 
   traces(extent: Extent, actor: ActorKey): Promise<Traced> {
     return this.fromCopy(
       extent.journal,
       () => this.#tracesAt(this.#mesh.self, extent, actor),
-      async (peer) => (await this.#tracesAt(peer, extent, actor))!,
+      async (peer) => must(await this.#tracesAt(peer, extent, actor), 'the answer of another peer'),
     )
   }
 
@@ -186,7 +194,7 @@ export class JournalReader {
       const ordinals = setOf(found.ordinals)
       return new Map(found.rows.map(([name, traces]) => [name, { ordinals, traces }]))
     }
-    // In memory, a name near the end of the journal need not wait for one that is not in it.
+    // An inventory in memory is asked name by name. In a batch, a name near the journal's end would wait for one that is missing.
     if (isOwn && !this.#inventories.isOnDisk(extent.journal)) return (await ask([actor])).get(actor)
     const make = () => new CombinedFetch(ask, ASK_ACTORS, isOwn ? atOnce : this.#moment)
     return (await fetchOf(this.#traces, `${peer} ${extent.journal} ${extent.length}`, make).get([actor]))[0]
@@ -218,14 +226,7 @@ export class JournalReader {
   ): Promise<T> {
     const refusals: string[] = []
     const found = await own().catch((error: unknown) => {
-      if (
-        !(
-          error instanceof DamagedCopyError ||
-          error instanceof SegmentUnreachable ||
-          error instanceof InventoryFailed
-        )
-      )
-        throw error
+      if (!isLocalFault(error)) throw error
       refusals.push(`this peer: ${error.message}`)
     })
     return found ?? this.#fromHolder(journal, ask, refusals)
@@ -269,20 +270,22 @@ export class JournalReader {
   /** Some blocks of a journal, in the order asked. */
   async blocksAt(journal: LogKey, blockNumbers: readonly number[]): Promise<readonly Uint8Array[]> {
     if (blockNumbers.every((blockNumber) => this.#cache.has(journal, blockNumber)))
-      return blockNumbers.map((blockNumber) => this.#cache.get(journal, blockNumber)!)
+      return blockNumbers.map((blockNumber) => must(this.#cache.get(journal, blockNumber), 'a cached block'))
     const length = blockNumbers.reduce((most, blockNumber) => Math.max(most, blockNumber + 1), 0)
     return this.fromCopy(
       journal,
       async () =>
-        this.#ownBlocks(journal, (await this.#store.length(journal)) >= length ? blockNumbers : undefined),
+        (await this.#store.length(journal)) >= length
+          ? this.#fetch(this.#mesh.self, journal, blockNumbers)
+          : undefined,
       (peer) => this.#fetch(peer, journal, blockNumbers),
     )
   }
 
   /**
-   * The replicas in the registry. Live ones come first, and among them those with a working link; others answer through
-   * a third peer. One of the replicas is usually the writer that was lost. If it is frozen or cut off, its connection
-   * may be open, and a request to it would wait.
+   * The other replicas, in the order in which to ask them: live ones first, and among those the ones with a direct link. One
+   * replica is usually the lost writer. It comes later, because its connection may still be open if it is frozen or cut off, and
+   * a request to it would wait.
    */
   #holders(journal: LogKey): readonly PeerId[] {
     const { self, registry } = this.#mesh
@@ -300,14 +303,7 @@ export class JournalReader {
     return peers.sort((a, b) => distance(a) - distance(b))
   }
 
-  #ownBlocks(
-    journal: LogKey,
-    blockNumbers: readonly number[] | undefined,
-  ): Promise<readonly Uint8Array[]> | undefined {
-    return blockNumbers && this.#fetch(this.#mesh.self, journal, blockNumbers)
-  }
-
-  /** A long chain comes bit by bit, so that no step takes long, and other actors get their blocks in between. */
+  /** Fetches a long chain in portions, so that no step takes long, and other actors get their blocks in between. */
   async #fetch(peer: PeerId, journal: LogKey, wanted: readonly number[]): Promise<readonly Uint8Array[]> {
     const blocks: Uint8Array[] = []
     while (blocks.length < wanted.length)
@@ -322,7 +318,7 @@ export class JournalReader {
     const missing = wanted.filter((_, n) => cached[n] === undefined)
     const fetched = missing.length === 0 ? [] : await this.#blocksOf(peer, journal).get(missing)
     let next = 0
-    return cached.map((block) => block ?? fetched[next++]!)
+    return cached.map((block) => block ?? must(fetched[next++], 'a fetched block'))
   }
 
   #blocksOf(peer: PeerId, journal: LogKey): CombinedFetch<number, Uint8Array> {
@@ -333,7 +329,7 @@ export class JournalReader {
     return fetchOf(this.#fetches, `${peer} ${journal}`, make)
   }
 
-  /** From this peer's own store. */
+  /** Reads blocks from this peer's own store. */
   async #readBlocks(
     journal: LogKey,
     blockNumbers: readonly number[],

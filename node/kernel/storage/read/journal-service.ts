@@ -8,10 +8,10 @@ import type { Inventories } from '../inventory/inventories.ts'
 import { BLOCKS, DUE, LENGTH, NAMES, PLACES, RANGE, SUMMARY, TRACES } from '../inventory/journal-requests.ts'
 import { runsOf } from './runs.ts'
 
-/** Size of the proofs in one answer. A large restore needs many answers, and other frames can pass between them. */
+/** The limit on the proofs in one answer. A large restore then needs many answers, and other frames can pass between them. */
 const ANSWER_BYTES = 4 * 1024 * 1024
 
-/** Names on one page of an inventory. */
+/** The limit on the names in one answer. */
 const MAX_LINES = 2000
 
 export interface RestoreSide {

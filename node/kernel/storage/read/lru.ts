@@ -18,7 +18,7 @@ export class Lru<Item> {
   get size(): number {
     return this.#links.size
   }
-  /** Of all items. */
+  /** The sum of the weights of all items. */
   get weight(): number {
     return this.#weight
   }

@@ -7,12 +7,13 @@
 import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import type { Link } from '../../../../checkpoint/records/links.ts'
 import type { Tags } from '../../../../checkpoint/records/records.ts'
+import { must } from '../../../../mesh/invariant.ts'
 
 export interface Passive extends Link, Pick<Tags, 'absence' | 'endedAt' | 'isHalted' | 'hasWaitingWork'> {
   readonly incarnation: number
 }
 
-/** With few fields, because a host may have very many of these. */
+/** Keeps as few fields as possible, because a host may have very many sleeping actors. */
 export function passiveOf({
   incarnation,
   sequence,
@@ -22,13 +23,13 @@ export function passiveOf({
   written,
   taskQueue,
 }: ActorLog): Passive {
-  const { journal, epoch, blocks, before } = written!
+  const { journal, epoch, blocks, before } = must(written, 'the chain of a sleeping actor')
   return {
     incarnation,
     epoch,
     sequence,
     journal,
-    blocks: [...blocks], // An array that has grown has room to spare.
+    blocks: [...blocks], // A copy, because an array that has grown wastes spare capacity.
     before,
     ...(absence && { absence, endedAt }),
     ...(isHalted && { isHalted }),
@@ -41,6 +42,6 @@ const TOMBSTONE_MS = 25 * 3600_000
 /** How often to check for expired tombstones. */
 export const EXPIRY_LOOK_MS = 60_000
 
-/** Whether it is a tombstone that needs its answers no more. `wall`: milliseconds. */
+/** Whether the record is a tombstone too old to answer repeats. `wall` is the wall clock in milliseconds. */
 export const isExpired = ({ endedAt }: Pick<Tags, 'endedAt'>, wall: number): boolean =>
   endedAt !== undefined && wall - endedAt >= TOMBSTONE_MS

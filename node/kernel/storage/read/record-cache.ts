@@ -17,13 +17,15 @@ import type { Link } from '../../../../checkpoint/records/links.ts'
 import { blockOf, encodeBlock, type RecordPart } from '../../../../checkpoint/records/records.ts'
 import type { Stored } from '../../../../checkpoint/records/replay.ts'
 import type { ActorKey, LogKey } from '../../../../mesh/ids.ts'
+import { invariant, must } from '../../../../mesh/invariant.ts'
+import { lastBlockOf } from '../inventory/cold-segment-inventory.ts'
 import { Lru } from './lru.ts'
 
-/** Larger states are worth a read of their own. */
+/** An actor with more bytes of records is not cached, because it is worth a read of its own. */
 const MOST_BYTES = 16 * 1024
-/** An actor that writes more in a row is awake anyway, and comes back with its next snapshot. */
+/** An actor with a longer chain is probably awake anyway. It returns to the cache with its next snapshot. */
 const MOST_RECORDS = 12
-/** What the objects around the bytes take. */
+/** The bytes that the objects around the cached data take. */
 const OVERHEAD = { actor: 250, block: 200, state: 400 }
 
 export interface EncodedState extends Omit<Stored, 'state'> {
@@ -36,7 +38,7 @@ interface Cached {
   readonly incarnation: number
   readonly epoch: number
   readonly sequence: number
-  /** Blocks with nothing but its records, oldest first. */
+  /** Blocks that were cut down to this actor's records, oldest first. */
   readonly blocks: readonly Uint8Array[]
   readonly state?: EncodedState
 }
@@ -59,16 +61,16 @@ export class RecordCache {
     this.#maxBytes = maxBytes
   }
 
-  /** Blocks from which that chain can be replayed. */
+  /** The blocks of the chain that ends with `last`. They are new views, because a decoded header lives as long as its block. */
   get(actor: ActorKey, last: Link): readonly Uint8Array[] | undefined {
-    return this.#use(actor, last)?.blocks.map((block) => block.subarray()) // A decoded header lives as long as its block.
+    return this.#use(actor, last)?.blocks.map((block) => block.subarray())
   }
 
   stateOf(actor: ActorKey, last: Link): EncodedState | undefined {
     return this.#use(actor, last)?.state
   }
 
-  /** The state at the end of that chain, in case its records are here. */
+  /** Also caches the state at the end of the chain, if the chain's records are cached. */
   keepState(actor: ActorKey, last: Link, { state, version, fields, init }: Stored): void {
     const cached = this.#use(actor, last)
     if (cached === undefined || cached.state !== undefined) return
@@ -76,43 +78,33 @@ export class RecordCache {
     this.#set(actor, { ...cached, state: encoded })
   }
 
-  /** That chain was replayed from these blocks of its journals. */
+  /** Caches the actor's records out of `read`, the blocks from which its chain has just been replayed. */
   read(
     actor: ActorKey,
     { journal, blocks, incarnation, epoch, sequence }: Link & Pick<Cached, 'incarnation'>,
     read: readonly Uint8Array[],
   ): void {
     if (read.length > MOST_RECORDS) return
-    const own = read.map((block) => headerOf(block).get(actor) ?? [])
-    if (own.flat().reduce((sum, { length }) => sum + length, 0) > MOST_BYTES) return
-    const small = read.flatMap((block, n) => (own[n]!.length > 0 ? blockOf(block, own[n]!) : []))
-    this.#set(actor, { journal, block: blocks.at(-1)!, incarnation, epoch, sequence, blocks: small })
+    const own = read.map((block) => ({ block, entries: headerOf(block).get(actor) ?? [] }))
+    if (own.flatMap(({ entries }) => entries).reduce((sum, { length }) => sum + length, 0) > MOST_BYTES)
+      return
+    const small = own.flatMap(({ block, entries }) => (entries.length > 0 ? blockOf(block, entries) : []))
+    this.#set(actor, { journal, block: lastBlockOf({ blocks }), incarnation, epoch, sequence, blocks: small })
   }
 
-  /** For each acknowledged block of this peer's journals, in their order. */
+  /** Must be called for each acknowledged block of this peer's journals, in their order. */
   written(journal: LogKey, block: number, parts: readonly RecordPart[]): void {
     for (const part of parts) {
       const { actor, incarnation, epoch, sequence, bytes } = part
       const before = blocksBefore(part, journal, this.#actors.get(actor))
-      if (
-        before &&
-        before.length < MOST_RECORDS &&
-        part.parts === 1 &&
-        bytesOf(before) + bytes.length <= MOST_BYTES
-      )
-        this.#set(actor, {
-          journal,
-          block,
-          incarnation,
-          epoch,
-          sequence,
-          blocks: [...before, encodeBlock([part])],
-        })
+      const fits = before && before.length < MOST_RECORDS && bytesOf(before) + bytes.length <= MOST_BYTES
+      const blocks = fits && part.parts === 1 ? [...before, encodeBlock([part])] : undefined
+      if (blocks) this.#set(actor, { journal, block, incarnation, epoch, sequence, blocks })
       else this.#delete(actor)
     }
   }
 
-  /** [cache-has-same-chain] */
+  /** The actor's entry, only if it ends with the same record as the link [cache-has-same-chain]. */
   #use(actor: ActorKey, { journal, blocks, sequence }: Link): Cached | undefined {
     const cached = this.#actors.get(actor)
     if (cached?.journal !== journal || cached.block !== blocks.at(-1) || cached.sequence !== sequence)
@@ -121,7 +113,7 @@ export class RecordCache {
     return cached
   }
 
-  /** Most actors have the same fields as the one before. */
+  /** Reuses the previous list if it is equal, which saves memory, because most actors have the same fields. */
   #shared(fields: readonly string[]): readonly string[] {
     if (!isDeepStrictEqual(fields, this.#fields)) this.#fields = fields
     return this.#fields
@@ -130,7 +122,8 @@ export class RecordCache {
   #set(actor: ActorKey, cached: Cached): void {
     this.#actors.set(actor, cached)
     this.#lru.use(actor, weightOf(cached), 0)
-    while (this.#lru.weight > this.#maxBytes) this.#delete(this.#lru.oldest!.item)
+    while (this.#lru.weight > this.#maxBytes) this.#delete(must(this.#lru.oldest, 'a cached actor').item)
+    invariant(this.#lru.size === this.#actors.size, 'each cached actor has a weight')
   }
 
   #delete(actor: ActorKey): void {
@@ -138,13 +131,13 @@ export class RecordCache {
   }
 }
 
-/** The cached part of the chain that the record continues. Undefined if some of that is missing, or the actor is not in use. */
+/** The cached blocks that a record continues. Undefined if some are missing, or the record only copies an uncached actor. */
 function blocksBefore(
   { kind, incarnation, epoch, sequence, tags }: RecordPart,
   journal: LogKey,
   cached: Cached | undefined,
 ): readonly Uint8Array[] | undefined {
-  // Compaction copies all sleeping actors of a journal, and would push out those that are read.
+  // Compaction copies all sleeping actors of a journal. Caching those copies would push out the actors that are read.
   const isCopy = tags?.changedAt !== undefined && tags.absence !== 'provisional'
   if (kind !== 'delta') return cached === undefined && isCopy ? undefined : []
   if (cached?.incarnation !== incarnation) return undefined

@@ -13,12 +13,13 @@ import { type Replayed, replaying, restating } from '../../../../checkpoint/reco
 import type { Slicing } from '../../../../checkpoint/records/slices.ts'
 import { inSlices } from '../../../../checkpoint/records/slices.ts'
 import type { ActorKey } from '../../../../mesh/ids.ts'
+import { must } from '../../../../mesh/invariant.ts'
 import { sameClass } from '../../../../mesh/registry/class.ts'
 import type { RegistryState, Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
 import type { PlacedTrace } from '../inventory/cold-segment-inventory.ts'
 import type { JournalReader, Traced } from './journal-reader.ts'
 
-/** Deltas are restated in one step, which takes some tens of milliseconds for this much. A snapshot is made in slices. */
+/** Restating this many bytes blocks the event loop for tens of milliseconds. Beyond it, a snapshot is made, in slices. */
 const MOST_RESTATED_BYTES = 16 * 1024 * 1024
 
 export interface RestoredFrom extends Replayed {
@@ -39,7 +40,7 @@ export interface Newest extends Trace, Link {
 export const newestFirst = (segments: readonly Segment[]): readonly Segment[] =>
   segments.toSorted((a, b) => b.epoch - a.epoch || b.ordinal - a.ordinal)
 
-/** The journals that the owner of a shard is writing, as if they had ended. */
+/** The journals that the shard's owner is still writing, in the form of segments without an end. */
 export const openSegments = (
   { journals }: RegistryState,
   { owner, epoch, options }: ShardEntry,
@@ -52,15 +53,17 @@ export const openSegments = (
     )
     .map(({ key: journal, ordinal }) => ({ journal, ordinal, epoch, length: Number.POSITIVE_INFINITY }))
 
-/** A journal can also have records from earlier and later epochs in which its writer owned the shard. */
+/** Blocks beyond a segment's length do not count [read-only-committed]. Nor does a trace without blocks, from a faulty peer. */
+const endsWithin = ({ blocks }: Trace, length: number): boolean => (blocks.at(-1) ?? length) < length
+
+/** The name's trace in that segment. The journal can also have records from other epochs in which its writer owned the shard. */
 export const traceIn = (
   traces: readonly PlacedTrace[],
   { ordinal, epoch, length }: Segment,
 ): Trace | undefined =>
-  // Blocks beyond the segment's length do not count [read-only-committed].
-  traces.find((trace) => trace.ordinal === ordinal && trace.epoch >= epoch && trace.blocks.at(-1)! < length)
+  traces.find((trace) => trace.ordinal === ordinal && trace.epoch >= epoch && endsWithin(trace, length))
 
-/** Returns undefined at once if the segment is known to have nothing of the name, as all but a few of thousands are. */
+/** Returns undefined, without a promise, if an earlier answer shows that the segment lacks the name. Most of thousands do. */
 type TracesIn = (segment: Segment) => Promise<readonly PlacedTrace[]> | undefined
 
 function tracesOf(reader: JournalReader, actor: ActorKey): TracesIn {
@@ -95,7 +98,7 @@ export async function hasRecords(
   return false
 }
 
-/** Throws SegmentUnreachable if a segment cannot be read at present. None is passed over. */
+/** Finds the name's newest records. Throws SegmentUnreachable rather than skip a segment, which could give an old state. */
 export async function newestOf(
   reader: JournalReader,
   actor: ActorKey,
@@ -118,13 +121,13 @@ export async function newestOf(
 export const brokenChain = (actor: ActorKey, sequence: number): Error =>
   new Error(`record ${sequence} of ${actor} builds on records that no segment of its shard has`)
 
-/** The chain up to the base of a trace. Undefined if a part of it is gone. */
+/** The link on which `next` builds, with all links before it. Undefined if a part of that chain is gone. */
 async function linkBefore(
   next: Trace,
   segments: readonly Segment[],
   tracesIn: TracesIn,
 ): Promise<Link | undefined> {
-  const [ordinal, epoch, sequence] = next.base!
+  const [ordinal, epoch, sequence] = must(next.base, 'the base of a trace')
   const hasBase = (trace: PlacedTrace): boolean =>
     trace.ordinal === ordinal &&
     trace.incarnation === next.incarnation &&
@@ -133,7 +136,7 @@ async function linkBefore(
     sequence <= trace.sequence
   for (const segment of segments.filter((each) => each.ordinal === ordinal)) {
     const trace = (await tracesIn(segment))?.find(hasBase)
-    if (trace === undefined || trace.blocks.at(-1)! >= segment.length) continue // [read-only-committed]
+    if (trace === undefined || !endsWithin(trace, segment.length)) continue
     const before = trace.base && (await linkBefore(trace, segments, tracesIn))
     if (trace.base && before === undefined) return undefined
     return { journal: segment.journal, epoch, sequence, blocks: trace.blocks, before }
@@ -141,7 +144,7 @@ async function linkBefore(
   return undefined
 }
 
-/** Reads the state at the end of a chain. `isScan`: it is one of many, and not worth caching. Throws SegmentUnreachable. */
+/** Reads the state at the end of a chain. With `isScan`, the records are not cached. Throws SegmentUnreachable. */
 export async function restore(
   { reader, makeRef, slicing }: RestoringServices,
   actor: ActorKey,
@@ -167,6 +170,7 @@ export async function deltasAfter(
 ) {
   const blocks = await reader.read(linksOf(last, kept))
   const range = { after: kept.sequence, upTo: last.sequence }
-  const read = (await inSlices(restating({ ...identity, epoch: last.epoch }, blocks, range), slicing.pause))!
+  const work = restating({ ...identity, epoch: last.epoch }, blocks, range)
+  const read = must(await inSlices(work, slicing.pause), 'the result of work that is never cancelled')
   return read.deltas.reduce((sum, [, text]) => sum + text.length, 0) > MOST_RESTATED_BYTES ? undefined : read
 }

@@ -15,9 +15,9 @@ export function runsOf(blockNumbers: readonly number[]): readonly Run[] {
   return runs
 }
 
-/** Blocks in one request, if they may lie anywhere. Each run takes its own trips. */
+/** The limit on blocks in one request if they are scattered, because each run takes its own trips to the disk. */
 export const MOST_SCATTERED = 64
-/** The same if they lie close together. */
+/** The limit on blocks in one request if they lie close together. */
 export const MOST_DENSE = 512
 /** Blocks count as close together if their span is at most this many times their number. */
 const DENSE_SPAN = 8

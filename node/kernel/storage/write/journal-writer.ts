@@ -5,26 +5,33 @@
 
 import { Batcher, type BlockLog, type RecordSource } from '../../../../checkpoint/records/batcher.ts'
 import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
-import type { Base, EncodedRecord, RecordPart } from '../../../../checkpoint/records/records.ts'
+import {
+  type Base,
+  type EncodedRecord,
+  isFreed,
+  type RecordPart,
+} from '../../../../checkpoint/records/records.ts'
 import type { ActorKey, BootId, LogKey } from '../../../../mesh/ids.ts'
+import { invariant, must } from '../../../../mesh/invariant.ts'
 import type { JournalClass } from '../../../../mesh/log-types.ts'
 import { classKey, sameClass } from '../../../../mesh/registry/class.ts'
 import { isBeforeErasure, isDoomed } from '../../../../mesh/registry/erasure.ts'
 import { blockAppended } from '../../../api/channels.ts'
-import { Fenced, type MeshHandle, type OpenJournal } from '../../../driver/mesh-handle.ts'
+import { Fenced, type MeshHandle, type OpenJournal, registryOf } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
-import { Backoff, sleep, within } from '../../../ports/timing.ts'
+import { Backoff, NO_LIMIT_MS, sleep, within } from '../../../ports/timing.ts'
 import { erasesHistory } from '../../type/reserved.ts'
+import { lastBlockOf } from '../inventory/cold-segment-inventory.ts'
+import { isExpired } from '../read/passive.ts'
 import type { RecordCache } from '../read/record-cache.ts'
-import { DeletionReport } from './deletion-report.ts'
 
 /** If more bytes of one class are on their way to the replicas, actors stop executing calls. */
 const MAX_BACKLOG_BYTES = 64 * 1024 * 1024
 
-/** A block that has waited so long for its replicas waits for a lost majority. It holds back no watermark any more. */
+/** A block that is unacknowledged for this long has lost its majority. Its journal then no longer holds back the watermark. */
 const STALLED_MS = 5000
 
-/** Closing a rolled journal takes a tick and a command. */
+/** How often `#writeOnce` checks whether a rolled journal is closed. Closing takes a tick and a command. */
 const CLOSE_LOOK_MS = 50
 
 export interface JournalWriterInit {
@@ -54,14 +61,14 @@ export interface JournalSide {
   readonly congested: () => boolean
   /** Resolves when a quorum has confirmed, after this call, that this boot's journal is not sealed. */
   readonly confirm: () => Promise<void>
-  /** The source has something to write. */
+  /** Tells the batcher that `source` has records to write. */
   readonly mark: (source: RecordSource) => void
   /**
-   * Writes the record that `make` returns when a block is formed. Resolves with its place, or with undefined once it is
-   * certain never to count.
+   * Writes the record that `make` returns when a block is formed. Resolves with its place, or with undefined if `make` returns
+   * none, or the journal was closed without the record.
    */
   readonly writeOnce: (make: () => EncodedRecord | undefined) => Promise<Placed | undefined>
-  /** How a delta names the end of that chain. Undefined if a part of it is lost, or must not be kept. */
+  /** The `base` of a delta that continues the chain. Undefined if a link is lost, is to be erased, or has another class. */
   readonly baseOf: (actor: ActorKey, last: Link) => Base | undefined
 }
 
@@ -69,24 +76,24 @@ export interface JournalSide {
 interface Written extends BlockLog {
   acknowledged: number
   bytes: number
-  /** Those of the blocks that are formed and not acknowledged, oldest first. */
+  /** The stamps of the blocks that are formed and not yet acknowledged, oldest first. */
   readonly stamps: number[]
 }
 
 export class JournalWriter {
-  readonly deletions: DeletionReport
+  /** Defined while this host reports a deletion. Resolves when the report is applied, or this boot is over. */
+  deletionReport: Promise<void> | undefined
   readonly #init: JournalWriterInit
   readonly #batchers: Batcher[] = []
   readonly #sides = new Map<string, JournalSide>()
   readonly #confirming = new Map<string, Promise<void>>()
-  readonly #rolled = new Set<() => void>()
+  readonly #rollWaiters = new Set<() => void>()
   readonly #written = new Map<LogKey, Written>()
   readonly #listeners: BlockListener[] = []
   #stopped = false
 
   constructor(init: JournalWriterInit) {
     this.#init = init
-    this.deletions = new DeletionReport(init)
   }
 
   /** How far this boot's open journals are written. */
@@ -111,7 +118,7 @@ export class JournalWriter {
   prepare(wanted: JournalClass): void {
     if (this.#sides.has(classKey(wanted))) return
     this.side(wanted)
-    this.current(wanted).catch(() => {}) // this boot is over
+    this.current(wanted).catch(() => {}) // It rejects only if this boot is over.
   }
 
   side(wanted: JournalClass): JournalSide {
@@ -151,7 +158,7 @@ export class JournalWriter {
     this.#listeners.push(listener)
   }
 
-  /** Only a journal that has ended can be compacted. */
+  /** Ends the open journals beyond that size, because only a journal that has ended can be compacted. */
   rollLargerThan(leastBytes: number): void {
     for (const { key, bytes, rolled } of this.#written.values())
       if (bytes > leastBytes && !rolled) this.#init.mesh.roll(key)
@@ -166,26 +173,26 @@ export class JournalWriter {
     this.#init.mesh.registry?.journals.get(journal)?.ordinal
 
   /** Whether an accepted loss has taken some of the link's blocks. */
-  readonly isLost = ({ journal, blocks }: Link): boolean => {
-    const status = this.#init.mesh.registry!.journals.get(journal)?.status
-    return status === undefined || (status.kind !== 'open' && status.length <= blocks.at(-1)!)
+  readonly isLost = (link: Link): boolean => {
+    const status = registryOf(this.#init.mesh).journals.get(link.journal)?.status
+    return status === undefined || (status.kind !== 'open' && status.length <= lastBlockOf(link))
   }
 
   #baseOf(wanted: JournalClass, actor: ActorKey, last: Link): Base | undefined {
-    const hasToGo = erasesHistory(actor) ? isBeforeErasure : isDoomed
-    const registry = this.#init.mesh.registry!
+    const isToBeErased = erasesHistory(actor) ? isBeforeErasure : isDoomed
+    const registry = registryOf(this.#init.mesh)
     for (const link of linksOf(last)) {
       if (this.isLost(link)) return undefined
       // A change is only as durable as its base. And restated deltas would carry overwritten values past an erasure.
-      const journal = registry.journals.get(link.journal)!
-      if (!sameClass(journal.class, wanted) || hasToGo(registry, journal)) return undefined
+      const journal = must(registry.journals.get(link.journal), 'a journal that is not lost')
+      if (!sameClass(journal.class, wanted) || isToBeErased(registry, journal)) return undefined
     }
-    return [this.ordinalOf(last.journal)!, last.epoch, last.sequence]
+    return [must(this.ordinalOf(last.journal), 'a journal that is not lost'), last.epoch, last.sequence]
   }
 
-  /** Whether all earlier journals of its class have their final length. Then they are segments of the shards here. */
+  /** Whether the boot's earlier journals of this class have their final length. Only then are they segments of its shards. */
   olderAreClosed(present: LogKey): boolean {
-    const { journals } = this.#init.mesh.registry!
+    const { journals } = registryOf(this.#init.mesh)
     const own = journals.get(present)
     return journals
       .recent()
@@ -225,7 +232,8 @@ export class JournalWriter {
     stamp: number,
   ): Promise<number> {
     const { clock, mesh } = this.#init
-    this.deletions.note(parts)
+    invariant(!this.#stopped, 'a boot that is over appends nothing')
+    this.#reportDeletions(parts)
     written.stamps.push(stamp)
     const bytes = block.length
     written.bytes += bytes
@@ -238,6 +246,20 @@ export class JournalWriter {
     this.#init.records.written(journal.key, blockNumber, parts)
     for (const listener of this.#listeners) listener(journal.key, blockNumber, parts)
     return blockNumber
+  }
+
+  /**
+   * Tells the registry that this host has written something which needs an erasure [deletion-is-reported]. One report from any
+   * host is enough until the next erasure, which also covers the journals of hosts that have not yet heard of it.
+   */
+  #reportDeletions(parts: readonly RecordPart[]): void {
+    const { mesh, clock } = this.#init
+    if (this.deletionReport !== undefined || mesh.registry?.erasure.neededAt !== undefined) return
+    if (!parts.some((part) => needsErasure(part, clock))) return
+    const over = (): void => {
+      this.deletionReport = undefined
+    }
+    this.deletionReport = mesh.command({ kind: 'erasable', at: 0 }, NO_LIMIT_MS).then(over, over)
   }
 
   /** Resolves with the current journal. Retries, and rejects only if this boot may not write any more. */
@@ -272,16 +294,16 @@ export class JournalWriter {
     return round
   }
 
-  /** A journal was rolled. A round with it would prove nothing, because a recovery does not seal closed journals. */
+  /** A journal was rolled. Confirmations start again with the next journal, because a recovery does not seal closed journals. */
   rolled(): void {
     for (const batcher of this.#batchers) batcher.rolled()
-    for (const wake of [...this.#rolled]) wake()
+    for (const wake of [...this.#rollWaiters]) wake()
   }
 
   stop(): void {
     this.#stopped = true
     for (const batcher of this.#batchers) batcher.stop()
-    for (const wake of [...this.#rolled]) wake()
+    for (const wake of [...this.#rollWaiters]) wake()
   }
 
   async #confirmNow(wanted: JournalClass): Promise<void> {
@@ -307,7 +329,7 @@ export class JournalWriter {
       cutOff: () => {},
     })
     for (;;) {
-      const status = into && (mesh.registry!.journals.get(into)?.status.kind ?? 'closed')
+      const status = into && (registryOf(mesh).journals.get(into)?.status.kind ?? 'closed')
       const placed = await within(clock, promise, CLOSE_LOOK_MS, null)
       if (this.#stopped) throw new Fenced(mesh.boot)
       if (placed !== null) return placed
@@ -315,19 +337,25 @@ export class JournalWriter {
     }
   }
 
-  /** Resolves with false if the journal was rolled: then its answer proves nothing, or never comes. */
+  /** Awaits a confirmation. False if the journal was rolled, because its answer then proves nothing, or never comes. */
   async #unlessRolled(journal: OpenJournal, said: Promise<void>): Promise<boolean> {
     let wake: () => void = () => {}
     const rolled = new Promise<void>((resolve) => {
       wake = resolve
-      this.#rolled.add(resolve)
+      this.#rollWaiters.add(resolve)
     })
     try {
       await Promise.race([said, rolled])
     } finally {
-      this.#rolled.delete(wake)
+      this.#rollWaiters.delete(wake)
     }
     if (this.#stopped) throw new Fenced(this.#init.mesh.boot)
     return !journal.rolled
   }
+}
+
+/** The copy of a tombstone counts too, as long as a later erasure has to remove its answers or its name. */
+function needsErasure({ actor, tags }: RecordPart, clock: Clock): boolean {
+  if (tags?.absence === 'stopped') return !isExpired(tags, clock.wall())
+  return isFreed(tags) || (erasesHistory(actor) && tags?.changedAt === undefined) // [copies-are-no-changes]
 }

@@ -332,10 +332,10 @@ export class FeedService {
     work: (resident: Resident) => Promise<Result>,
   ): Promise<Result> {
     const { host } = this.#parts.hosting()
-    if (asked.want.kind === 'read') return host.withSettled(key, work)
+    if (asked.want.kind === 'read') return host.residents.withSettled(key, work)
     return this.#showsRows(key, asked)
-      ? host.withResolved(key, ({ moves }) => moves !== undefined, work, PREPARED_WAIT_MS)
-      : host.withResident(key, work)
+      ? host.residents.withResolved(key, ({ moves }) => moves !== undefined, work, PREPARED_WAIT_MS)
+      : host.residents.with(key, work)
   }
 
   /** Like `#readState`, but adds `committed` and the prepared moves. `instead` replaces the state of the newest record. */
@@ -390,7 +390,7 @@ export class FeedService {
       // Converting for a new index would write every state again, and leave no room for the deletions that free the disk.
       if (asked.isBackground && mesh.quota.isExhausted) throw mesh.quota.error()
       const { host } = this.#parts.hosting()
-      const { conversion: made } = await host.withResident(key, (now) =>
+      const { conversion: made } = await host.residents.with(key, (now) =>
         host.convert(now, asked.want.kind === 'states' && asked.want.version !== undefined),
       )
       if (kind === 'rows' && typeof made === 'object' && made.isSuspected) refuse(waitsFor(key)) // [suspected-rows-are-awaited]

@@ -4,6 +4,7 @@
 
 import { linksOf } from '../../../../checkpoint/records/links.ts'
 import { type BlockEntry, isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
+import { must } from '../../../../mesh/invariant.ts'
 import type { Extent } from '../inventory/cold-segment-inventory.ts'
 import type { CompactionWriter } from './compaction-writer.ts'
 import type { CompactionParts, StoredName } from './parts.ts'
@@ -12,8 +13,8 @@ const IN_USE_MS = 2000
 const BLOCKS = 32
 const RECORDS_PER_BLOCK = 8
 
-/** In bytes, and as a share of the sample. Rejects if the journal cannot be read. The shards of other hosts are taken to be like those here. */
-export async function sleepingBytes(
+/** The live data in bytes, and as a share. Other hosts' shards count like those here. Rejects if the journal is unreadable. */
+export async function estimateLiveBytes(
   parts: CompactionParts,
   compactionWriter: CompactionWriter,
   { journal, length }: Extent,
@@ -40,10 +41,10 @@ export async function sleepingBytes(
   const bytes = { all: 0, named: 0, here: 0, needed: 0 }
   for (let n = 0; n < blocks; n++) {
     const blockNumber = Math.floor(((n + 0.5) * length) / blocks)
-    const [block] = await reader.blocksAt(journal, [blockNumber])
-    await mesh.background.spend('compaction', RECORDS_PER_BLOCK, block!.length)
-    const share = (block!.length * length) / blocks / RECORDS_PER_BLOCK
-    const looks = sampleOf(block!).map(async (record) => {
+    const block = must((await reader.blocksAt(journal, [blockNumber]))[0], 'the block that was read')
+    await mesh.background.spend('compaction', RECORDS_PER_BLOCK, block.length)
+    const share = (block.length * length) / blocks / RECORDS_PER_BLOCK
+    const looks = sampleOf(block).map(async (record) => {
       bytes.all += share
       const shard = mesh.registry?.shards.of(record.actor)
       if (!shard?.segments.some((segment) => segment.journal === journal)) return
@@ -55,13 +56,13 @@ export async function sleepingBytes(
     })
     await Promise.all(looks)
   }
-  // Otherwise the first few shards of a hand-over would be copied out of every cold segment.
+  // Without a sample from here, a cold segment counts as needed. Or the first shards that arrive would be copied out of them all.
   const ifNoneHere = mesh.registry?.journals.get(journal)?.coldSegment ? 1 : 0
   const needed = (bytes.here > 0 ? bytes.needed / bytes.here : ifNoneHere) * bytes.named
   return { needed, share: needed / bytes.all }
 }
 
-/** Records at equal distances in bytes, so a large one can be there several times. */
+/** Picks records at equal distances in bytes, so a large record can be picked several times. */
 function sampleOf(block: Uint8Array): readonly BlockEntry[] {
   const entries = readHeader(block)
   const lineBytes = (entries[0]?.offset ?? 0) / entries.length
