@@ -37,9 +37,7 @@ test('every command of the registry', () => {
 })
 
 test('every frame about calls', () => {
-  const source = ['node/kernel/messages/frames.ts', 'node/kernel/messages/cycle-frames.ts']
-    .map(read)
-    .join('\n')
+  const source = read('node/kernel/messages/frames.ts')
   const frames = [...source.matchAll(/interface \w+[^{]*\{\n {2}readonly kind: '(\w+)'/g)]
   expect(headingsIn((chapter) => chapter === 'calls')).toEqual(frames.map((match) => match[1]!).sort())
 })

@@ -314,7 +314,7 @@ const INSPECTING: readonly (readonly [RegExp, string, readonly string[]])[] = [
       'cli/helpers/errors.ts',
       'cli/helpers/testnet-errors.ts',
       'cli/main.ts',
-      'node/kernel/call/client.ts',
+      'node/kernel/call/call-errors.ts',
       'node/kernel/type/actors-module.ts',
       'node/api/errors.ts',
       'node/ops/control/wire.ts',

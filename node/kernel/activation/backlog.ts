@@ -1,4 +1,4 @@
-// Load shedding: a host refuses new calls that would wait too long (call/patience.ts), or fill its memory.
+// Load shedding: a host refuses new calls that would wait too long (call/window.ts), or fill its memory.
 //
 // - [shed-only-app-calls] Only calls from apps are refused for waiting. Refusing those of a method would waste the work
 //   that it has done.
@@ -13,7 +13,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { OverloadedError } from '../../api/errors.ts'
 import { type RuntimeLimits, weightOfCall } from '../../limits/runtime-limits.ts'
 import type { Clock } from '../../ports/ports.ts'
-import { Patience } from '../call/patience.ts'
+import { Patience } from '../call/window.ts'
 import { type Answer, type CallFrame, refusal } from '../messages/frames.ts'
 
 /** With fewer unanswered calls, a long wait means a slow method, and no overload. */

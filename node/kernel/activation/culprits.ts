@@ -17,7 +17,7 @@ import { absentRegistryReplicas, live } from '../../driver/presence.ts'
 import { name, singleActor } from '../../driver/registry-shapes.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { runningOrigin } from '../call/app-code.ts'
-import { digestOf } from '../call/unanswered.ts'
+import { digestOf } from '../call/retries.ts'
 
 const MOST_CULPRITS = 1000
 const ASK_MS = 1000

@@ -24,8 +24,8 @@
 // The mesh never repeats listeners, `services`, the logger, loops over feeds, or the function of `node.transaction` at another
 // peer. They belong to the process that has them, and have no origin.
 //
-// - [only-open-work-is-named] A timer or a connection keeps the context of the work that made it for ever. What it does
-//   after the end of that work is not held against it.
+// - [only-open-work-is-named] A timer or a connection keeps the context of the work that made it for ever. What the timer does
+//   after the end of that work is not blamed on the work.
 
 import { types } from 'node:util'
 import type { ActorKey } from '../../../mesh/ids.ts'
@@ -48,7 +48,7 @@ export const startOf = (actor: ActorKey): Origin => ({ actor, method: '' })
 export const runAppCode = <Result>(attribution: Attribution, code: () => Result): Result =>
   enter(runAs, attribution, code)
 
-/** The same for code that serves a request of the app's web server, and needs the app's own asynchronous context. */
+/** Like `runAppCode`, for code that serves a request of the app's web server, and needs the app's own asynchronous context. */
 export const runAppCodeInRequest = <Result>(origin: Origin, code: () => Result): Result =>
   enter(runWithin, { origin }, code)
 
@@ -70,5 +70,5 @@ function enter<Result>(run: typeof runAs, { strayed, origin }: Attribution, code
 /** The work whose code is running. Undefined for code of the process itself, and after that work [only-open-work-is-named]. */
 export function runningOrigin(): Origin | undefined {
   const work = running.getStore()
-  return work?.open || (work as Beside | undefined)?.isRunning ? work!.origin : undefined
+  return work && (work.open || (work as Beside).isRunning) ? work.origin : undefined
 }

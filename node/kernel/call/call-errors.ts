@@ -1,5 +1,6 @@
 // Errors of calls. Each says what happened, since when, whether the method may have been executed, and what to do.
 
+import { isError } from '../../../checkpoint/realms.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import {
   ActorDiedError,
@@ -22,7 +23,7 @@ import type { Answer, CallFrame } from '../messages/frames.ts'
 import { isA } from '../messages/thrown.ts'
 import type { Target } from './target.ts'
 
-/** `isForAnother`: the call had no more time, because the method that made it had none. */
+/** `isForAnother`: the call had no more time, because the time of the method that made it was over. */
 export function timedOut(
   { key }: Target,
   method: string,
@@ -50,7 +51,7 @@ export function cancelled(
   return new CallCancelledError(message, { executed, cause: signal?.reason })
 }
 
-/** Only other attempts of the same call can get this error, because its caller has given up. */
+/** For a method that ignores its abort. Its caller has given up, so only another attempt of the same call can get this error. */
 export const dropped = (actor: ActorKey, method: string, graceMs: number): CallCancelledError =>
   new CallCancelledError(
     `${actor}.${method} still ran ${graceMs} ms after its caller had given up, so its changes are discarded. Pass this.context.signal to whatever it waits for. If it only needs more time, use ref.with({ timeoutMs }) or ref.send`,
@@ -145,8 +146,8 @@ export const notFound = (key: ActorKey, creates: ReadonlySet<string>, wasDeleted
 export function passedOn(thrown: unknown, actor: ActorKey, method: string): unknown {
   if (!isA(thrown, MeshError) || thrown.actor === undefined || thrown.actor === actor) return thrown
   if (thrown instanceof ActorError || thrown instanceof ReentrantCallError) return thrown
-  if (thrown instanceof TakenError) return thrown // It is about a value, whichever actor was to get it.
-  if (thrown instanceof DiskFullError || thrown instanceof ArchiveTakenOverError) return thrown // It is about the whole mesh.
+  if (thrown instanceof TakenError) return thrown // The error is about a value, whichever actor was to get it.
+  if (thrown instanceof DiskFullError || thrown instanceof ArchiveTakenOverError) return thrown // These are about the whole mesh.
   if (thrown instanceof TransactionLimitError) return thrown
   const message = `${actor}.${method} failed because its own call failed: ${thrown.message}`
   const { stack = '' } = thrown
@@ -154,7 +155,7 @@ export function passedOn(thrown: unknown, actor: ActorKey, method: string): unkn
   return Object.assign(error, { actor, cause: thrown })
 }
 
-/** Adds the actor to an error of a call, unless the error comes from further away. */
+/** Sets `error.actor`, unless the error names an actor already, because it comes from a nested call. */
 export function about(actor: ActorKey, error: unknown): unknown {
   if (error instanceof MeshError) error.actor ??= actor
   return error
@@ -183,7 +184,7 @@ export function callerGone({ id }: CallFrame, executed: Executed): Answer {
   return { kind: 'expired', why, executed }
 }
 
-/** A hook does not end. Used only inside the host. */
+/** A hook has not ended in time. Used only inside the host. */
 export class ActorHookTimeout extends Error {
   override name = 'ActorHookTimeout'
   constructor(type: string, hook: string, limitMs: number) {
@@ -193,3 +194,17 @@ export class ActorHookTimeout extends Error {
 
 export const noSuchActor = (actor: ActorKey): NotFoundError =>
   new NotFoundError(`there is no actor ${actor}, or it was deleted. "mesh actors" lists those that exist`)
+
+export const isLeaving = (what: string): Error =>
+  new MeshUnavailableError(`this node is leaving its mesh. ${what} through another one`, { executed: 'no' })
+
+/** Throws `error` with the stack of the app's `await`. Its own stack would only show where the answer was read. */
+export function throwHere(error: unknown): never {
+  // Refusals for load come in thousands, and each stack costs as much as a call.
+  if (isError(error) && !(error instanceof OverloadedError)) {
+    const { stack } = error
+    Error.captureStackTrace(error, throwHere)
+    if (stack !== undefined && error.stack?.includes('\n') !== true) error.stack = stack
+  }
+  throw error
+}

@@ -1,10 +1,11 @@
 // Cancelled calls: an AbortSignal at the caller, and the running call's own signal at the host.
 
+import { must } from '../../../mesh/invariant.ts'
 import { CallCancelledError } from '../../api/errors.ts'
 import type { Attribution } from '../../api/running-call.ts'
 import { runAppCode } from './app-code.ts'
 
-/** A signal that is aborted as soon as one of these is; undefined if there is none. */
+/** A signal that is aborted as soon as `one` or `other` is. Undefined if both are undefined. */
 export const anySignal = (one?: AbortSignal, other?: AbortSignal): AbortSignal | undefined =>
   one && other ? AbortSignal.any([one, other]) : (one ?? other)
 
@@ -31,7 +32,7 @@ export async function unlessAborted<T>(
 export class Cancellation {
   #controller: AbortController | undefined
   #cancelled = false
-  /** For the listeners of the signal, which are code of the actor. */
+  /** Whose code the listeners of `signal` are, so that their errors and crashes are blamed on the actor (app-code.ts). */
   attribution: Attribution | undefined
   #listeners: (() => void)[] | undefined
 
@@ -52,7 +53,7 @@ export class Cancellation {
     for (const heard of this.#listeners ?? []) heard()
   }
 
-  /** Calls `heard` once at the cancellation, or at once if that has happened. */
+  /** Calls `heard` when the call is cancelled, or at once if it is cancelled already. */
   listen(heard: () => void): void {
     if (this.#cancelled) heard()
     else this.#listeners = [...(this.#listeners ?? []), heard]
@@ -92,7 +93,8 @@ export class Recent<Known = true> {
   /** Returns `known`. */
   add(text: string, known: Known): Known {
     this.#texts.set(text, known)
-    if (this.#texts.size > this.#limit) this.#texts.delete(this.#texts.keys().next().value!)
+    if (this.#texts.size > this.#limit)
+      this.#texts.delete(must(this.#texts.keys().next().value, 'the oldest entry'))
     return known
   }
 }

@@ -1,79 +1,75 @@
 // Calls to actors from this peer: by its app (root calls), or from inside an actor that runs here (nested calls, which
-// belong to the root call they serve).
+// belong to the root call they serve). `#prepare` checks a call. A root call then waits for room in the window (window.ts), and a
+// nested call for the output gate. From `#send` on, an `OutgoingCall` finds the actor, and the client only wakes it.
 
-import { isBytes, isError } from '../../../checkpoint/realms.ts'
 import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import { hasMethod, versionAt } from '../../../mesh/capabilities.ts'
+import { hasMethod } from '../../../mesh/capabilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
-import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import {
-  BadInputError,
-  type Executed,
-  MeshUnavailableError,
-  OverloadedError,
-  TooLargeError,
-} from '../../api/errors.ts'
+import { BadInputError, type Executed } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
 import { checkCaller } from '../../driver/rights.ts'
 import { type RuntimeLimits, weightOfCall } from '../../limits/runtime-limits.ts'
-import { MAX_TIMEOUT_MS, NO_LIMIT_MS, Sweep, sleep } from '../../ports/timing.ts'
+import { NO_LIMIT_MS, Sweep, sleep } from '../../ports/timing.ts'
 import { tracing } from '../../ports/tracing.ts'
-import { typeOfError } from '../messages/error-type.ts'
 import type { ErrorAnswer } from '../messages/frames.ts'
+import { typeOfError } from '../messages/remote-error.ts'
 import { CONSUMERS_TYPE, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
-import { hasArguments } from '../type/stored-work.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
-import { Bypass } from './bypass.ts'
-import { about, cancelled, tooDeep, tooManyCalls, tooManyNestedCalls } from './call-errors.ts'
-import type { CallServices } from './call-services.ts'
+import {
+  about,
+  cancelled,
+  isLeaving,
+  throwHere,
+  tooDeep,
+  tooManyCalls,
+  tooManyNestedCalls,
+} from './call-errors.ts'
+import type { CallServices, OutgoingCallInit } from './call-init.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
 import { goesToNextHolder, takeForwarded } from './forwarded.ts'
 import { type InternalOptions, ON_COST } from './internal-options.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
-import { DEFAULT_TIMEOUT_MS } from './long-calls.ts'
-import { REFUSAL_PAUSE_MS } from './outage.ts'
-import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
-import { madeThrough } from './ref.ts'
+import { timeoutOf } from './long-calls.ts'
+import { type OnCallEnd, OutgoingCall, type Result } from './outgoing-call.ts'
+import { checkDurability, checkSendOptions, madeThrough } from './ref.ts'
+import { REFUSAL_PAUSE_MS, Unanswered } from './retries.ts'
 import { asNode, type CallScope, currentScope, isTransactingMethod, withoutScope } from './scope.ts'
-import type { Target } from './target.ts'
-import { encodeArguments } from './target.ts'
-import { through } from './through.ts'
-import { Unanswered } from './unanswered.ts'
+import { type Arguments, encodedWithin, type Target, versionOfSend } from './target.ts'
+import { Bypass, through } from './through.ts'
 import type { Waits } from './waits.ts'
 import { CallWindow, type Leave } from './window.ts'
 
-/** With more open calls, several changes of the registry share one scan of them. */
+/** With more open calls than this, several changes of the registry share one scan of the calls. */
 const MANY_CALLS = 1000
-
-/** Calls that are due within this time get timers of their own. Otherwise each would cause a scan of all the others. */
+/** Calls that are due within this time start their own loop and timer. Otherwise each would cause a scan of all open calls. */
 const DUE_SOON_MS = 100
-
-/** Arguments as values, or encoded. */
-export type Arguments = readonly unknown[] | Uint8Array
+/** A chain of calls may return to an actor that does not have to wait. With this many returns, the chain is probably endless. */
+const MOST_RETURNS = 32
 
 export class Client {
   readonly #services: CallServices
   readonly #limits: RuntimeLimits
-  /** The value is true for those that {@link ofApp} lists. */
+  /** The open calls. The value is true for the calls that {@link ofApp} lists. */
   readonly #calls = new Map<OutgoingCall, boolean>()
-  /** Deliveries from outboxes. They do not count as pending calls of this peer. */
-  /** Sends of actors have their own flow control, so that a flood of them holds up no calls. */
-  readonly #sendWindow: CallWindow
-  readonly #deliveries = new Map<OutgoingCall, boolean>()
-  readonly #unanswered: Unanswered
   readonly #window: CallWindow
+  /** The sends from the outboxes of actors. They have a window of their own, so that a flood of sends holds up no calls. */
+  readonly #deliveries = new Map<OutgoingCall, boolean>()
+  readonly #sendWindow: CallWindow
+  readonly #unanswered: Unanswered
   readonly #sweep: Sweep
-  /** One timer for all open calls, because most are answered long before it fires. */
-  #timer: { readonly at: number; readonly cancel: () => void } | undefined
+  /** One timer for all open calls, because nearly all calls are answered long before they are due. */
+  #timer: { cancel(): void } | undefined
+  #timerAt = Number.POSITIVE_INFINITY
   #isShut = false
   /** The weight of the app's unanswered calls and sends. */
   #pendingBytes = 0
-  /** That of the calls which methods have made, also while they wait at the output gate. */
+  /** The weight of the unanswered nested calls, also while they wait at the output gate. Read it through `#nested`. */
   #knownNested = { boot: '', bytes: 0 }
 
   constructor(services: CallServices, limits: RuntimeLimits) {
@@ -106,15 +102,15 @@ export class Client {
   }
 
   /**
-   * Later calls of the app are not sent, so it knows for sure that they had no effect. They fail only when the node
-   * closes: a loop that tries again at once would otherwise leave no time for anything else.
+   * For a peer that leaves. Later calls of the app are not sent, so the app knows that they had no effect. They fail only
+   * when the node closes: a loop that tries again at once would otherwise leave no time for anything else.
    */
   shut(): void {
     this.#isShut = true
     this.#window.flush()
   }
 
-  /** Call it when the node closes, has a new boot, or the disks have room again. */
+  /** Wakes all open calls. Call it when the node closes, has a new boot, or the disks have room again. */
   look(): void {
     if (this.#services.closed()) {
       this.#sendWindow.flush()
@@ -144,8 +140,7 @@ export class Client {
     how: 'call' | 'system' = 'call',
   ): Promise<unknown> {
     try {
-      // The caller's own code makes this promise, so an unhandled rejection belongs to the caller
-      // (execute/stray-errors.ts).
+      // This promise is made in the caller's context, so the caller is blamed if it goes unhandled (execute/stray-errors.ts).
       return this.#begin(target, method, args, options, how).then(
         ({ result }) => decodeUser(result, target.isOfNode ? this.#makeRefOfNode : this.makeRefOfCaller),
         throwHere,
@@ -155,7 +150,7 @@ export class Client {
     }
   }
 
-  /** For the references in a result, which belong to whoever has asked. */
+  /** Makes the references in a result. They belong to the method that made the call, or else to the node. */
   readonly makeRefOfCaller: MakeRef = (referent) =>
     currentScope()?.own(this.#services.makeRef(referent) as AnyRef) ?? this.#makeRefOfNode(referent)
 
@@ -223,7 +218,7 @@ export class Client {
     }
   }
 
-  /** Prepares a call before it is sent. Throws if it is invalid. */
+  /** Checks a call, encodes its arguments, and works out its time limit and its signal. Throws if the call is invalid. */
   #prepare(
     scope: CallScope | undefined,
     how: How,
@@ -242,10 +237,11 @@ export class Client {
     const isAborted =
       scope !== undefined && (scope.signal.aborted || this.#services.clock.now() >= scope.deadline)
     const isCleanup = isAborted && scope.calls?.mayCleanUp(target, method) === true
+    // The scope whose deadline and signal the call inherits. A cleanup has none, because its scope is aborted already.
     const bounds = (target.isOfNode && !scope?.transaction) || isCleanup ? undefined : scope
     const signal = anySignal(options.signal, bounds?.signal)
     if (signal?.aborted) throw cancelled(target, method, signal, executedBefore(scope))
-    const encoded = this.#encode(target, method, args)
+    const encoded = encodedWithin(target, method, args, this.#limits.maxBytes)
     const timeoutMs = timeoutOf(options)
     if (how === 'system')
       refuseKey(options, `restoring or copying ${target.key} is no call of a method`, 'Do it without one')
@@ -253,21 +249,19 @@ export class Client {
     const leftMs = bounds === undefined ? timeoutMs : bounds.deadline - this.#services.clock.now()
     const limitMs = options.timeoutMs === undefined ? Number.POSITIVE_INFINITY : timeoutMs
     const isRenewable = how === 'call' && scope?.transaction === undefined // [only-computations-run-long]
-    // Calls of the runtime still pass: they store dead letters, and free the slots of step limits.
+    // The runtime's own calls still pass after `shut`: they store dead letters, for example.
     const isTooLate = this.#isShut && scope === undefined && !isForRuntime(target.type)
     return {
       target,
       method,
       args: encoded,
       chain,
-      // A nested call has no more time than the call that made it, because nobody waits for its answer longer than
-      // that.
-      timeoutMs: Math.min(timeoutMs, leftMs),
+      timeoutMs: Math.min(timeoutMs, leftMs), // Nobody waits for a nested call longer than for the call that made it.
       limitMs: isRenewable ? limitMs : undefined,
-      isTimed: limitMs < NO_LIMIT_MS || bounds?.isTimed,
+      isTimed: limitMs < NO_LIMIT_MS || bounds?.isTimed || undefined,
       outer: bounds && { scope: bounds, timeoutMs },
       retries: options.maxRetries ?? target.info?.maxRetries ?? -1,
-      // Supervised code that is cancelled still waits for its calls, or their compensation could overtake them [compensation-waits].
+      // Cancelled supervised code still waits for its calls, or their compensation could overtake them [compensation-waits].
       signal: how === 'call' && scope?.supervisor !== undefined ? options.signal : signal,
       ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
@@ -280,9 +274,8 @@ export class Client {
   }
 
   /**
-   * Makes a one-way call. Through a method's own reference, it becomes part of the actor's task queue, and this resolves when it is there.
-   * Elsewhere it is sent at once, and nobody waits for its answer. So neither has a time limit.
-   * `ended` is called when the send is in that queue, has been answered, or has failed.
+   * Makes a one-way call, which has no time limit. A send of a method goes into its actor's task queue, and any other send leaves
+   * at once. `ended` is called when the send is in the task queue, has been answered, or has failed.
    */
   async send(
     target: Target,
@@ -291,6 +284,7 @@ export class Client {
     options: CallOptions = {},
     ended = nothing,
   ): Promise<void> {
+    const { mesh, clock, closed, sendFailed } = this.#services
     const scope = currentScope()
     if (scope !== undefined && target.isOfNode && scope.chain.length > 0)
       return withoutScope(() => this.send(target, method, args, options, ended)) // [node-is-never-undone]
@@ -298,8 +292,8 @@ export class Client {
       return scope.sending((taskQueue) => {
         checkSendOptions(options, `${target.key}.${method}`)
         this.#checkMethod(target, method, 'call')
-        const encoded = this.#encode(target, method, args)
-        taskQueue.send(target, method, encoded, this.#versionOfSend(target, encoded))
+        const encoded = encodedWithin(target, method, args, this.#limits.maxBytes)
+        taskQueue.send(target, method, encoded, versionOfSend(target, encoded, mesh.registry))
         ended()
       })
     Bypass.note(target.key)
@@ -309,64 +303,42 @@ export class Client {
       timeoutMs: NO_LIMIT_MS,
     })
     if (prepared.isTooLate && !prepared.forwarded) throw isLeaving('Send')
-    const { quota } = this.#services.mesh
-    // Sends that wait for room must leave memory for reads and deletions.
-    if (quota.isFull && this.#pendingBytes >= this.#limits.pendingBytes / 2) {
-      const error = quota.error()
-      await sleep(this.#services.clock, REFUSAL_PAUSE_MS)
+    // Sends wait while the disks are full. They may take only half of the limit, so that reads and deletions still get through.
+    if (mesh.quota.isFull && this.#pendingBytes >= this.#limits.pendingBytes / 2) {
+      const error = mesh.quota.error()
+      await sleep(clock, REFUSAL_PAUSE_MS)
       throw about(target.key, error)
     }
     if (this.#isFull(prepared)) throw about(target.key, await this.#refuse())
-    const version = this.#versionOfSend(target, prepared.args)
+    const version = versionOfSend(target, prepared.args, mesh.registry)
     const call = { trace: tracing.tracer?.later(), ...prepared, version, dropsResult: true as const }
     this.#start(undefined, call, ended, (error, sent) => {
-      if (call.forwarded && this.#services.closed() && goesToNextHolder(call.retries, error)) return
-      this.#services.sendFailed(
-        call,
-        about(target.key, error),
-        sent?.seed,
-        sent?.failure?.isInterrupted === true,
-      )
+      if (call.forwarded && closed() && goesToNextHolder(call.retries, error)) return
+      sendFailed(call, about(target.key, error), sent?.seed, sent?.failure?.isInterrupted === true)
       ended()
     })
   }
 
-  /**
-   * [work-knows-its-version]. A sender without the class means what a call would mean now: to the owner of the shard,
-   * or else to the oldest class in the mesh.
-   */
-  #versionOfSend({ key, type, info, init, workVersion }: Target, args: Uint8Array): number | undefined {
-    if (!hasArguments(args) && !hasArguments(init)) return undefined
-    const declared = workVersion ?? info?.workVersion
-    const { registry } = this.#services.mesh
-    if (declared !== undefined || registry === undefined) return declared
-    const shard = registry.shards.of(key)
-    const hosts = liveHostsOf(registry, type)
-    const owners = hosts.filter(({ boot }) => boot === shard?.owner)
-    const versions = (owners.length > 0 ? owners : hosts).map((host) => versionAt(host, type))
-    return versions.length > 0 ? Math.min(...versions) : shard && (shard.version ?? 0)
-  }
-
-  /** Calls of the runtime are exempt: they store dead letters, and free the slots of step limits. */
+  /** Whether a call of the app has to be refused. The runtime's own calls never are: they store dead letters, for example. */
   #isFull({ target, timeoutMs }: OutgoingCallInit): boolean {
     if (isForRuntime(target.type)) return false
     return this.#pendingBytes >= this.#limits.pendingBytes || this.#window.refuses(target.key, timeoutMs)
   }
 
-  /** Each boot counts anew, because the calls at the gates of a fenced one never end. */
+  /** Each boot counts from 0, because calls that wait at the output gates of a fenced boot never end. */
   get #nested(): { bytes: number } {
     const { boot } = this.#services.mesh
     if (this.#knownNested.boot !== boot) this.#knownNested = { boot, bytes: 0 }
     return this.#knownNested
   }
 
-  /** Small calls have more room, so that one method with large ones does not fail all others. */
+  /** Small calls have twice the room, so that one method with large calls does not fail the calls of all other methods. */
   #isFullForNested({ target, args, system }: OutgoingCallInit): boolean {
     const mostBytes = this.#limits.pendingBytes * (args.length < LARGE_PAYLOAD_BYTES ? 2 : 1)
     return this.#nested.bytes >= mostBytes && !system && !isForRuntime(target.type)
   }
 
-  /** Like the refusal by a host. The call takes its position, so that the later ones have the same IDs in a rerun. */
+  /** The refused call is still numbered by `calls.begin`. Otherwise the method's later calls would get other IDs in a rerun. */
   #refuseNested(scope: CallScope, init: OutgoingCallInit): Promise<never> {
     const calls = scope.transaction ? undefined : scope.calls
     const error = tooManyNestedCalls(this.#nested.bytes, executedBefore(scope))
@@ -376,14 +348,14 @@ export class Client {
     return sleep(this.#services.clock, REFUSAL_PAUSE_MS).then(() => Promise.reject(refusal))
   }
 
-  /** Resolves with the error. */
+  /** Resolves with the error for a call of the app that is refused, after `REFUSAL_PAUSE_MS`. */
   async #refuse(): Promise<Error> {
     const bytes = this.#pendingBytes
     await sleep(this.#services.clock, REFUSAL_PAUSE_MS)
     return tooManyCalls(bytes)
   }
 
-  /** Makes one attempt to deliver an entry of a task queue. Rejects if nobody answers, or when `over` returns true. */
+  /** Delivers one send from an actor's outbox. Rejects if the send has to be delivered again, or when `over` returns true. */
   deliver(init: OutgoingCallInit, over: () => boolean, waits?: Waits): Promise<Delivered> {
     const closed = (): boolean => over() || this.#services.closed()
     const call = new OutgoingCall({ ...this.#services, closed }, init)
@@ -411,7 +383,7 @@ export class Client {
     if (this.#isShut) throw isLeaving('Make the transaction')
   }
 
-  /** A system call for the commit of a transaction. It is made even while the peer leaves. */
+  /** Makes a system call for the commit of a transaction, even after `shut`. Never rejects. */
   system(
     call: SystemCall,
   ): Promise<{ readonly answer?: Result | ErrorAnswer | undefined; readonly error?: unknown }> {
@@ -442,45 +414,30 @@ export class Client {
     yield* this.#deliveries.keys()
   }
 
-  #encode(target: Target, method: string, args: Arguments): Uint8Array {
-    return encodedWithin(target, method, args, this.#limits.maxBytes)
-  }
-
-  /** A call from inside an actor leaves once others may see the state that its method has seen [output-gate]. */
+  /** A nested call leaves only once others may see the state that its method has seen [output-gate]. */
   async #startNested(scope: CallScope, init: OutgoingCallInit, done: Resolve, failed: Reject): Promise<void> {
     const { target, method, signal } = init
     const { calls, isOver: isOrphan } = scope
     const { ofStep, restored } = calls?.init ?? {}
-    // Hooks have no ID from which their calls could derive theirs, and an app has given up that of a call that it has aborted.
+    // Two kinds of nested calls take a number of this peer. A hook has no ID from which its calls could derive theirs. And after
+    // an abort, the app has given up the root call's ID, so hosts might refuse a cleanup whose ID derives from it.
     const named = calls?.hasCleanedUp && !ofStep ? undefined : calls?.begin(init)
     const afterCheckpoint = calls?.lowWaterMark
     await unlessAborted(signal, scope.pass(), () => cancelled(target, method, signal, executedBefore(scope)))
-    // After a checkpoint, the call has a number of its actor, of which the marks of the outer call say nothing.
+    // After a checkpoint, the call's ID has a number of its actor, to which the outer call's low-water marks do not apply.
     const lowWaterMarks = afterCheckpoint
       ? { own: 0, all: afterCheckpoint() }
       : { ...scope.lowWaterMarks, own: 0 }
     if (named === undefined) return this.#start(scope, init, done, failed)
     const { id, seed, key } = named
-    this.#start(
-      scope,
-      {
-        ...init,
-        key,
-        seed,
-        isOrphan,
-        ofStep,
-        restored,
-        identity: { id, lowWaterMarks: () => lowWaterMarks },
-      },
-      done,
-      failed,
-    )
+    const identity = { id, lowWaterMarks: () => lowWaterMarks }
+    this.#start(scope, { ...init, key, seed, isOrphan, ofStep, restored, identity }, done, failed)
   }
 
-  /** A call of a transaction needs no gate: nothing that it does counts before the commit. */
+  /** A call in a transaction needs no output gate, because nothing that the call does counts before the commit. */
   #startJoined(scope: CallScope, init: OutgoingCallInit, done: Resolve, failed: Reject): void {
     try {
-      const { ended, ...joined } = scope.transaction!.join(init)
+      const { ended, ...joined } = must(scope.transaction, 'the transaction of a joined call').join(init)
       const returned: Resolve = (result) => {
         const instead = ended(result)
         if (instead === undefined) done(result)
@@ -500,11 +457,12 @@ export class Client {
     const waited = scope?.waits?.add(call, scope.chain.includes(init.target.key)) ?? nothing
     const weight = scope === undefined ? weightOfCall(init.args) : 0
     this.#pendingBytes += weight
-    // A leave has a shorter limit of its own for the calls of consumers.
+    // A peer that leaves waits for the calls in `ofApp`. It has a shorter limit of its own for the calls of consumers.
     const isOfApp = scope === undefined && !init.isTooLate && init.target.type !== CONSUMERS_TYPE
     const leave: Leave = (ended) =>
       this.#send(call, this.#calls, isOfApp, (result, error) => {
         this.#pendingBytes -= weight
+        invariant(this.#pendingBytes >= 0, 'a call gives its weight back once')
         waited()
         this.#unanswered.ended(init, call.givenUpAt)
         if (result === undefined) {
@@ -515,23 +473,7 @@ export class Client {
       })
     // Nested calls skip flow control, because their root call has passed it.
     if (scope !== undefined || init.system || this.#isShut) leave(nothing)
-    else this.#enter(init, weight, leave)
-  }
-
-  /** A call that is aborted while it waits, or runs out of time, leaves at once and fails as usual. */
-  #enter({ target, signal, timeoutMs }: OutgoingCallInit, weight: number, leave: Leave): void {
-    let stopWatching = nothing
-    const giveUp = this.#window.enter(target.key, weight, (ended) => {
-      stopWatching()
-      leave(ended)
-    })
-    if (giveUp === undefined) return
-    const timer = timeoutMs < NO_LIMIT_MS ? this.#services.clock.setTimer(timeoutMs, giveUp) : undefined
-    signal?.addEventListener('abort', giveUp)
-    stopWatching = () => {
-      timer?.cancel()
-      signal?.removeEventListener('abort', giveUp)
-    }
+    else this.#window.enterWithin(init.target.key, weight, leave, init)
   }
 
   #send(call: OutgoingCall, among: Map<OutgoingCall, boolean>, isOfApp: boolean, done: OnCallEnd): void {
@@ -540,45 +482,25 @@ export class Client {
       call.start((result, error) => {
         among.delete(call)
         done(result, error)
-      }, this.#watch)
+      }, this.#lookAt)
     })
   }
 
-  readonly #watch = (dueAt: number): void => {
-    if (dueAt >= (this.#timer?.at ?? Number.POSITIVE_INFINITY)) return
+  /** Moves the shared timer forward to `dueAt`, if that is earlier. */
+  readonly #lookAt = (dueAt: number): void => {
+    if (dueAt >= this.#timerAt) return
     this.#timer?.cancel()
     const { clock } = this.#services
-    const timer = clock.setTimer(Math.max(0, dueAt - clock.now()), () => {
+    this.#timerAt = dueAt
+    this.#timer = clock.setTimer(Math.max(0, dueAt - clock.now()), () => {
       this.#timer = undefined
+      this.#timerAt = Number.POSITIVE_INFINITY
       for (const call of this.#all()) {
         if (call.dueAt <= clock.now() + DUE_SOON_MS) call.look()
-        this.#watch(call.dueAt)
+        this.#lookAt(call.dueAt)
       }
     })
-    this.#timer = { at: dueAt, cancel: () => timer.cancel() }
   }
-}
-
-/** Throws if the arguments are no plain data, or too large. */
-export function encodedWithin(target: Target, method: string, args: Arguments, maxBytes: number): Uint8Array {
-  const encoded = isBytes(args) ? args : encodeArguments(args, `${target.key}.${method}`)
-  if (encoded.length <= maxBytes) return encoded
-  throw new TooLargeError(
-    `the arguments of ${target.key}.${method} take ${encoded.length} bytes, over the limit of ${maxBytes}. Send them in several calls, or store them in the actor first`,
-  )
-}
-
-/**
- * Adds the place where the app waits for the call to the stack. Otherwise it would only show where the frame was read.
- */
-export function throwHere(error: unknown): never {
-  // Refusals for load come in thousands, and each stack costs as much as a call.
-  if (isError(error) && !(error instanceof OverloadedError)) {
-    const { stack } = error
-    Error.captureStackTrace(error, throwHere)
-    if (stack !== undefined && error.stack?.includes('\n') !== true) error.stack = stack
-  }
-  throw error
 }
 
 type SystemCall = Pick<
@@ -586,19 +508,11 @@ type SystemCall = Pick<
   'target' | 'method' | 'args' | 'timeoutMs' | 'identity' | 'transaction'
 >
 
-const isLeaving = (what: string): Error =>
-  new MeshUnavailableError(`this node is leaving its mesh. ${what} through another one`, { executed: 'no' })
-
 type Resolve = (result: Result) => void
 type Reject = (error: unknown, sent?: OutgoingCall) => void
 
-/** `executed` for an unsent call. If its method has a call ID, an earlier run may have sent it. */
+/** `executed` for a call that was not sent. If the calling method has a call ID, an earlier run may have sent the same call. */
 const executedBefore = (scope: CallScope | undefined): Executed => (scope?.calls ? 'unknown' : 'no')
-
-/**
- * A chain of calls can return to an actor that does not have to wait. With this many returns, it is probably endless.
- */
-const MOST_RETURNS = 32
 
 /** A reference that the app has got in a result is like one from `node.actor` [node-is-never-undone]. */
 const ofNode = (ref: AnyRef): AnyRef =>
@@ -609,35 +523,9 @@ const ofNode = (ref: AnyRef): AnyRef =>
 
 const nothing = (): void => {}
 
-/** The answer to a call of a task queue. An undefined error means a result. */
+/** How a send from an outbox has ended. `error` is undefined if its method has returned. */
 export interface Delivered {
   readonly error: unknown
-  /** As in its answer. */
+  /** The method may be half done, so a retry has to make the same calls (repeat-rules.ts). */
   readonly isInterrupted?: boolean
-}
-
-function checkSendOptions(options: CallOptions, method: string): void {
-  if (options.mustExist)
-    throw new BadInputError(
-      `${method} was called by send, which takes no mustExist: give its class the option creates`,
-    )
-  if (options.durability !== undefined)
-    throw new BadInputError(`${method} was called by send, which returns nothing: call it without durability`)
-  refuseKey(
-    options,
-    `${method} was called by send, which could not tell you of a refusal`,
-    'Call the method with it, and await the answer',
-  )
-}
-
-export function timeoutOf({ timeoutMs = DEFAULT_TIMEOUT_MS }: Pick<CallOptions, 'timeoutMs'>): number {
-  if (timeoutMs > 0 && !Number.isNaN(timeoutMs)) return Math.min(timeoutMs, MAX_TIMEOUT_MS)
-  throw new BadInputError(`timeoutMs is ${timeoutMs}: give a number of milliseconds above 0`)
-}
-
-function checkDurability(value: unknown): void {
-  if (value === undefined || value === 'synced') return
-  throw new BadInputError(
-    `durability is ${JSON.stringify(value)}, but the only durability is 'synced': on the disks of a majority. Write that, or leave it out. To answer before the disks have a change, give the class a relaxed policy, such as checkpoint: { everyMs: 100 }`,
-  )
 }

@@ -6,7 +6,7 @@ import type { ActorRef } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { ReentrantCallError } from '../../api/errors.ts'
-import type { RefuseFrame } from '../messages/cycle-frames.ts'
+import type { RefuseFrame } from '../messages/frames.ts'
 import { Cycles } from './cycles.ts'
 import { Waits } from './waits.ts'
 

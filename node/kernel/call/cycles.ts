@@ -1,19 +1,18 @@
 // Distributed deadlock detection by edge chasing. A probe follows the calls for which a run waits to
-// their hosts, and from there to the calls for which those runs wait. It carries what it has seen.
+// their hosts, and from there to the calls for which those runs wait. The probe carries the runs that it has seen.
 //
 // - [no-false-deadlock] A run is stuck only if nothing for which it waits, directly or indirectly, can continue. The
 //   probe ends at the first run that waits for no call, or whose answer is on its way. So no call is refused while
 //   there is another way to continue.
 // - [confirm-cycle-twice] A probe sees each host at a different moment, so its findings may never have been true at one
-//   time. A second walk must find exactly the same. Then all of it was true between the two walks, because no mark is
-//   used twice.
+//   time. A second walk must find exactly the same. Then all findings were true between the two walks, because no
+//   `Waits.mark` is used twice.
 // - [one-deadlock-victim] One call of the cycle is refused: a call that has not begun, so nothing has changed. Every
-//   probe of the cycle chooses the same one, and its host first checks that it still waits for the same run.
+//   probe of the cycle chooses the same one, and the host first checks that the call still waits for the same run.
 
-import type { PeerId } from '../../../mesh/ids.ts'
-import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
-import type { Awaited, AwaitedRun, Edge, ProbeFrame, RefuseFrame } from '../messages/cycle-frames.ts'
-import { MAX_LINKS } from '../messages/cycle-frames.ts'
+import { type ActorKey, type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
+import type { Awaited, AwaitedRun, Edge, ProbeFrame, RefuseFrame } from '../messages/frames.ts'
+import { MAX_LINKS } from '../messages/frames.ts'
 import type { Waits } from './waits.ts'
 
 /** The run for which a call has to wait. */
@@ -46,6 +45,7 @@ export class Cycles {
     if (start !== undefined) this.walk({ kind: 'probe', token: '', todo: start, seen: [], start, found: '' })
   }
 
+  /** Follows the probe's edges as long as they lead to this peer, and then passes the probe on. */
   walk(probe: ProbeFrame): void {
     const todo = [...probe.todo]
     const seen = [...probe.seen]
@@ -53,11 +53,12 @@ export class Cycles {
       if (edge.at !== this.#init.boot()) return this.#init.send(peerOfBoot(edge.at), { ...probe, todo, seen })
       todo.shift()
       const holder = this.#init.holder(edge)
-      const next = holder?.waits && edgesOf(holder.waits)
-      if (next === undefined) return // [no-false-deadlock]
-      const { mark } = holder!.waits!
+      if (holder?.waits === undefined) return // [no-false-deadlock]
+      const next = edgesOf(holder.waits)
+      if (next === undefined) return
+      const { mark } = holder.waits
       if (!seen.some(({ run }) => run === mark)) todo.push(...next)
-      const { isQueued, isStart, isTransaction } = holder!
+      const { isQueued, isStart, isTransaction } = holder
       seen.push({ ...edge, run: mark, isQueued, isStart, isTransaction })
       if (seen.length + todo.length > MAX_LINKS) return
     }
@@ -69,7 +70,7 @@ export class Cycles {
     else if (probe.found === found) this.#end(seen) // [confirm-cycle-twice]
   }
 
-  /** [one-deadlock-victim] */
+  /** Has the victim's host refuse it [one-deadlock-victim]. */
   #end(seen: readonly AwaitedRun[]): void {
     const victim = victimOf(seen)
     if (victim === undefined) return
@@ -90,15 +91,15 @@ export class Cycles {
   }
 }
 
-/** Undefined if the run can continue by itself [no-false-deadlock]. */
+/** The calls for which a run waits. Undefined if the run can continue by itself [no-false-deadlock]. */
 function edgesOf(waits: Waits): readonly Edge[] | undefined {
   const { calls, actor: from, mark: by } = waits
   return calls === undefined || calls.length === 0 ? undefined : calls.map((call) => ({ ...call, from, by }))
 }
 
 /**
- * Prefers the call of a transaction, which tries again without an error. Then one that waits for a start, because the start
- * would fail otherwise. Then decides by token, which is the same for every probe.
+ * Prefers the call of a transaction, which tries again without an error. Then a call that waits for an actor's start, because
+ * the start would fail otherwise. Then decides by token, which is the same for every probe.
  */
 export function victimOf(
   links: readonly AwaitedRun[],
@@ -113,7 +114,7 @@ export function victimOf(
   return undefined
 }
 
-/** The actors on the way from the call back to its caller; undefined if it is in no cycle. */
+/** The actors on the way from the call back to its caller. Undefined if the call is in no cycle. */
 function wayBack(links: readonly AwaitedRun[], { run, by }: AwaitedRun): readonly ActorKey[] | undefined {
   const ways = new Map<string, readonly ActorKey[]>([[run, []]])
   for (const [at, way] of ways) {

@@ -6,7 +6,7 @@ import { HOSTS, isAmong } from '../../../mesh/registry/roles.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { RequestIds } from '../../driver/request-ids.ts'
 import { notAllowed, tokenOf } from '../../driver/rights.ts'
-import type { ProbeFrame, RefuseFrame } from '../messages/cycle-frames.ts'
+import type { ProbeFrame, RefuseFrame } from '../messages/frames.ts'
 import {
   type Answer,
   CALL_SERVICE,
@@ -29,17 +29,16 @@ export interface CallServer {
   refuse(frame: RefuseFrame): void
 }
 
-/** A slow link can take longer for this much than the pause after which a caller asks again. */
+/** A result of this size can still be on a slow link when its caller sends the call again. */
 const LARGE_BYTES = 4 * 1024 * 1024
-/** The limit for attempts that are remembered as large. */
 const MAX_LARGE = 1000
 const MAX_OWNERS = 1000
 
 /** Receives the answers to the frames of an attempt. */
 export interface Listener {
-  hear(token: string, answer: Answer): void
+  hear(answer: Answer): void
   /** One frame of the attempt has certainly reached nobody. */
-  unsent(token: string): void
+  unsent(): void
 }
 
 export class Exchange {
@@ -47,7 +46,7 @@ export class Exchange {
   readonly #server: CallServer
   readonly #waiting = new Map<string, Listener>()
   readonly #requestIds: RequestIds
-  /** Attempts with a large answer. */
+  /** The tokens of the attempts whose result was larger than `LARGE_BYTES`. */
   readonly #large = new Recent(MAX_LARGE)
   /** Caches `peerOfBoot`, because a new string would be hashed again for each call's lookups. */
   readonly #peers = new Recent<PeerId>(MAX_OWNERS)
@@ -78,34 +77,26 @@ export class Exchange {
     const to = this.#peers.get(owner) ?? this.#peers.add(owner, peerOfBoot(owner))
     if (to !== this.#mesh.self)
       return this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame }, isLate)
-    this.#server.receive(frame, (answer) => this.#hear(frame.token, answer))
+    this.#server.receive(frame, (answer) => this.#waiting.get(frame.token)?.hear(answer))
     return true
   }
 
-  /** Best effort. A host that does not get the message finishes the call, and nobody uses the result. */
-  cancel(to: PeerId, frame: CancelFrame): void {
-    if (to === this.#mesh.self) this.#server.cancel(frame)
-    else this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame })
+  /** Best effort. After a lost `cancel`, the host finishes the call for nobody. After a lost `poll`, the call is sent again. */
+  tell(host: BootId, frame: CancelFrame | PollFrame): void {
+    const to = peerOfBoot(host)
+    if (to !== this.#mesh.self) this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame })
+    else if (frame.kind === 'cancel') this.#server.cancel(frame)
+    else this.#server.poll(frame)
   }
 
-  /** Best effort. Without an answer, the caller sends the whole call again. */
-  poll(to: PeerId, frame: PollFrame): void {
-    if (to === this.#mesh.self) this.#server.poll(frame)
-    else this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame })
-  }
-
-  /** Sends a frame to another peer. Best effort: the waiting peer repeats it. */
+  /** For the search for deadlocks (cycles.ts). Best effort: a run that still waits begins another probe. */
   notify(to: PeerId, frame: ProbeFrame | RefuseFrame): void {
     this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame })
   }
 
-  #hear(token: string, answer: Answer): void {
-    this.#waiting.get(token)?.hear(token, answer)
-  }
-
   #unsent(body: Uint8Array): void {
     const frame = readBody(body)
-    if (frame?.kind === 'call') this.#waiting.get(frame.token)?.unsent(frame.token)
+    if (frame?.kind === 'call') this.#waiting.get(frame.token)?.unsent()
   }
 
   #receive(from: PeerId, body: unknown): void {
@@ -114,6 +105,7 @@ export class Exchange {
     const { token } = frame
     const reply: Reply = (answer) =>
       void this.#mesh.sendService(from, { service: CALL_SERVICE, body: { kind: 'answer', answer, token } })
+    // Hosts may send any frame. A mere caller may only make, cancel and poll its own plain calls (plain-calls.ts).
     const role = this.#mesh.roleOf(from)
     const granted = GRANTS.frame.call[frame.kind]
     if (!isAmong(role, granted)) {
@@ -130,7 +122,7 @@ export class Exchange {
 
   #serve(from: PeerId, frame: Frame, answer: Reply): void {
     if (frame.kind === 'call') {
-      // The answer is still on its way. Another copy would only come after it, and delay everything else.
+      // The large result is still queued for the caller. A second copy would only follow it, and delay all other frames.
       if (this.#large.has(frame.token) && this.#mesh.queued(from) > 0) return
       this.#server.receive(frame, (reply) => {
         if (reply.kind === 'result' && reply.result.length > LARGE_BYTES) this.#large.add(frame.token, true)
@@ -138,7 +130,7 @@ export class Exchange {
       })
     } else if (frame.kind === 'cancel') this.#server.cancel(frame)
     else if (frame.kind === 'poll') this.#server.poll(frame)
-    else if (frame.kind === 'answer') this.#hear(frame.token, frame.answer)
+    else if (frame.kind === 'answer') this.#waiting.get(frame.token)?.hear(frame.answer)
     else if (frame.kind === 'probe') this.#server.probe(frame)
     else this.#server.refuse(frame)
   }

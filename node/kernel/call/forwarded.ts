@@ -1,5 +1,5 @@
-// A call that this peer makes for a process which is attached to it (ADR 0078). It keeps the ID that this process has given
-// it. So its actor takes a repeat through the next holder for an ordinary retry [stable-call-id].
+// Calls that this peer, the *holder*, makes for a process that is attached to it (ADR 0078). Such a call keeps the ID that the
+// process has given it. So to the actor, a repeat through the next holder is an ordinary retry [stable-call-id].
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { CallId, CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
@@ -12,11 +12,11 @@ export interface Forwarded {
   readonly actor: ActorKey
   readonly id: CallId
   readonly lowWaterMarks: CallLowWaterMarks
-  /** When it was made, in wall-clock milliseconds. */
+  /** When the process made the call, in wall-clock milliseconds. */
   readonly at: number
-  /** An earlier holder has had it, so it may have run. */
+  /** An earlier holder has had the call, so it may have run. */
   readonly isRepeat: boolean
-  /** How many of those have crashed, perhaps because of it. */
+  /** How many earlier holders have crashed, perhaps because of this call. */
   readonly lost: number
   readonly trace: TraceHeaders | undefined
 }
@@ -29,7 +29,7 @@ interface Slot {
 
 const current = new AsyncLocalStorage<Slot>()
 
-/** The first call that `work` makes to that actor gets its ID. A deletion, for example, makes it only after a look at the registry. */
+/** The first call that `work` makes to `call.actor` gets `call.id`, even after an `await`, as in a deletion. */
 export function forwarding<Result>(
   call: Forwarded,
   isDetached: Slot['isDetached'],
@@ -41,14 +41,14 @@ export function forwarding<Result>(
   })
 }
 
-/** Whether a call that the end of its holder has failed goes on to the next one [planned-move-is-free]. */
+/** Whether a call that has failed because its holder closed is repeated through the next holder [planned-move-is-free]. */
 export const goesToNextHolder = (maxRetries: number | undefined, error: unknown): boolean =>
   maxRetries !== 0 || (error instanceof MeshError && error.executed === 'no')
 
 /** Whether the running code repeats what an earlier holder may have done. */
 export const isForwardedAgain = (): boolean => current.getStore()?.call?.isRepeat === true
 
-/** The fields for the call to that actor which begins now. Undefined if it is this peer's own. */
+/** The fields of `OutgoingCallInit` for a call to `actor` that begins now. Undefined if the call is this peer's own. */
 export function takeForwarded(actor: ActorKey) {
   const slot = current.getStore()
   if (slot?.call?.actor !== actor) return undefined

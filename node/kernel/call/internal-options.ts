@@ -14,15 +14,15 @@ export interface InternalOptions extends CallOptions {
    */
   readonly [SESSION]?: CallSession
   /**
-   * Gets the whole milliseconds, if any, for which a call has blocked its host: in the method before its first `await`, and
-   * in index functions. For a query, it gets an estimate from the rows and bytes that were read.
+   * Is called with the whole milliseconds, if any, for which a call has blocked its host: in the method before its first `await`,
+   * and in index functions. For a query, it gets an estimate from the rows and bytes that were read.
    */
   readonly [ON_COST]?: (ms: number) => void
 }
 
 /** The place of a call in the session of a gateway's client. */
 export interface CallSession {
-  /** No other client of the same `keyOwner` has the same one. */
+  /** Names the session. No other client of the same `keyOwner` has the same `id`. */
   readonly id: string
   /** The number of the call: a whole number that rises with each new call, and stays the same in a repeat. */
   readonly n: number

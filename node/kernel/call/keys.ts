@@ -22,7 +22,7 @@ export const hashOf = (text: string): string => hash('sha256', text, 'base64url'
 export const nameOfCall = ({ caller, n, path }: CallId): string =>
   hashOf(`${n} ${identityOf(path)} ${caller}`)
 
-/** The whole seed of a call. The arguments of a nested one with a key do not count, because a rerun may change them. */
+/** Completes the seed that a frame carries. A nested keyed call's arguments do not count, because a rerun may change them. */
 export function seedOf({
   id,
   seed,
@@ -35,7 +35,7 @@ export function seedOf({
   return { ...seed, id: seed.id || nameOfCall(id), ...(shared && { key: shared }) }
 }
 
-/** New IDs and new calls follow from that `id`, while the idempotency key of the work stays [checkpoint-renumbers-calls]. */
+/** New random IDs and nested calls follow from `id`, while the work's idempotency key stays [checkpoint-renumbers-calls]. */
 export const seedAt = (seed: Seed, id: string): Seed => ({ ...seed, id, key: seed.key ?? seed.id })
 
 export const afterCheckpoint = (seed: Seed): Seed => seedAt(seed, hashOf(`checkpoint ${seed.id}`))
@@ -47,11 +47,11 @@ const digestOf = (method: string, args: Uint8Array): string =>
     .digest('base64url')
     .slice(0, HASH_LENGTH)
 
-/** As in the name of a key. Empty without a `keyOwner`. Throws BadInputError. */
+/** The prefix of the names of the `keyOwner`'s keys. Empty without a `keyOwner`. Throws BadInputError. */
 export const ownerOf = ({ keyOwner }: CallOptions): string =>
   keyOwner === undefined ? '' : `${hashOf(`owner ${checkedText(keyOwner, 'keyOwner')}`)}.`
 
-/** Undefined for an ordinary call. Throws BadInputError. */
+/** The key that a call carries, or undefined if it has neither an idempotency key nor a session. Throws BadInputError. */
 export function keyOf(options: InternalOptions, method: string, args: Uint8Array): CallKey | undefined {
   const { idempotencyKey, [SESSION]: session } = options
   if (session === undefined) {
@@ -69,14 +69,14 @@ export function keyOf(options: InternalOptions, method: string, args: Uint8Array
   }
 }
 
-/** For the call at that place of a keyed read [keyed-read-stores-nothing]. */
+/** The key for a nested call of a keyed read. A repeat of the read makes the same keys [keyed-read-stores-nothing]. */
 export function derivedKey(
   place: string,
-  { name: its, isSession }: CallKey,
+  { name: nameOfRead, isSession }: CallKey,
   method: string,
   args: Uint8Array,
 ): CallKey {
-  const name = ownerIn(its) + hashOf(place)
+  const name = ownerIn(nameOfRead) + hashOf(place)
   return { name, isSession, n: 0, floor: 0, digest: digestOf(method, args) }
 }
 

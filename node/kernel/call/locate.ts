@@ -7,16 +7,16 @@ import { knownNames } from '../../../mesh/peer-names.ts'
 import { awaitsRoom } from '../../../mesh/registry/owners.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { UnknownTypeError } from '../../api/errors.ts'
-import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { type MeshHandle, registryOf } from '../../driver/mesh-handle.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { CREATE, IMPORT, isReserved, RESTORE } from '../type/reserved.ts'
 import { notFound } from './call-errors.ts'
 import type { Target } from './target.ts'
 
-/** Time for one attempt. The caller keeps trying until its own time is up. */
+/** The time for one request to the head. The caller keeps trying until its own time is up. */
 const ATTEMPT_MS = 5000
-/** Within this time, a peer that has just joined knows the types of the others. */
+/** A peer that has just joined may need this long to learn the types of the others. Until then, no type counts as unknown. */
 const TYPE_GRACE_MS = 2000
 
 export type Located =
@@ -39,7 +39,7 @@ export function locate(mesh: MeshHandle, key: ActorKey): Located {
 
 /** Whether the shard will get an owner once another actor is deleted [waiting-for-room-runs-long]. */
 export const isQueuedForRoom = (mesh: MeshHandle, shard: ShardEntry | undefined): boolean =>
-  shard !== undefined && awaitsRoom(mesh.registry!, shard) && missingRegistryReplicas(mesh).length === 0
+  shard !== undefined && awaitsRoom(registryOf(mesh), shard) && missingRegistryReplicas(mesh).length === 0
 
 export function notConnected(mesh: MeshHandle, owner: BootId): string {
   const why = `its host ${knownNames(mesh)(peerOfBoot(owner))} is not connected`
@@ -47,12 +47,14 @@ export function notConnected(mesh: MeshHandle, owner: BootId): string {
   return `${why}, and the registry has no majority to recover it; "mesh status" says which peers to start`
 }
 
+/** Has the head place shards that no call has used yet, and keeps the calls that wait for their first owners in order. */
 export class UnusedShards {
   readonly #mesh: MeshHandle
   readonly #clock: Clock
   readonly #startedAt: number
-  /** By shard. */
+  /** The open requests to the head, by shard, so that all calls to one shard share one request. */
   readonly #placing = new Map<ActorKey, Promise<string>>()
+  /** By actor: for each waiting call, the function that sends it. */
   readonly #waiting = new Map<ActorKey, Set<() => void>>()
 
   constructor(mesh: MeshHandle, clock: Clock) {
@@ -62,12 +64,12 @@ export class UnusedShards {
   }
 
   /**
-   * Makes one attempt to place the shard for a call of that method. Resolves with a reason to wait, or an empty text if the
+   * Makes one attempt to place the shard for a call of `method`. Resolves with a reason to wait, or an empty text if the
    * caller should look again. Rejects with errors that no further attempt can avoid.
    * `method` is undefined if the call must not create its actor.
    */
   place(target: Target, method: string | undefined): Promise<string> {
-    const shard = this.#mesh.registry!.shards.keyOf(target.key)
+    const shard = registryOf(this.#mesh).shards.keyOf(target.key)
     const running = this.#placing.get(shard)
     if (running !== undefined) return running
     if (this.#refusalOf(target, method) !== undefined) return this.#confirmRefusal(target, method)
@@ -82,7 +84,7 @@ export class UnusedShards {
     return placing
   }
 
-  /** Queues a call until its shard has an owner ([first-calls-keep-order]). Returns the function that takes it out. */
+  /** Queues a call until its shard has an owner [first-calls-keep-order]. Returns the function that takes the call out again. */
   wait(actor: ActorKey, send: () => void): () => void {
     const queue = this.#waiting.get(actor) ?? new Set()
     this.#waiting.set(actor, queue.add(send))
@@ -100,21 +102,23 @@ export class UnusedShards {
     for (const send of queue) send()
   }
 
-  /** A refusal is final, so it must not rest on an old registry. */
+  /** A refusal is final, so it must not rest on an old copy of the registry. Catches up with the head, and checks again. */
   async #confirmRefusal(target: Target, method: string | undefined): Promise<string> {
     try {
       await this.#mesh.catchUp(ATTEMPT_MS)
     } catch {
       return 'it seems not to exist, but there is no head to confirm that'
     }
-    const refusal = this.#mesh.registry!.shards.of(target.key) ? '' : (this.#refusalOf(target, method) ?? '')
+    const refusal = registryOf(this.#mesh).shards.of(target.key)
+      ? ''
+      : (this.#refusalOf(target, method) ?? '')
     if (typeof refusal === 'string') return refusal
     throw refusal
   }
 
-  /** Why the shard must not be placed: an error if that is final, a text if it may be transient. */
+  /** Why the shard must not be placed: an error if the reason is final, a text if it may pass, else undefined. */
   #refusalOf({ key, type, info }: Target, method: string | undefined): Error | string | undefined {
-    const { shards, peers } = this.#mesh.registry!
+    const { shards, peers } = registryOf(this.#mesh)
     const layout = shards.types.get(type)?.layout
     const classes = [...peers.values()].flatMap((peer) => capabilityAt(peer, type) ?? [])
     if (layout === undefined || classes.length === 0) {
@@ -126,7 +130,7 @@ export class UnusedShards {
         `no peer of the mesh has the class ${type}. Start one with that class (${known.length === 0 ? 'no classes are known' : `known are ${known.join(', ')}`})`,
       )
     }
-    // A dedicated shard takes room on every peer, and resources on one ([only-creators-create]).
+    // A dedicated shard takes room on every peer and resources at one, so only a creating call gets one [only-creators-create].
     if (
       layout !== 'dedicated' ||
       isReserved(type) ||

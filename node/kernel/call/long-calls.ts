@@ -17,10 +17,20 @@
 // - [time-out-is-final] No lease lasts beyond the `timeoutMs` that a caller has set. When the time of an outer call is over,
 //   its signal ends the calls that its method has made.
 // - [lease-needs-a-waiter] A call is not renewed once the run, the step or the process that made it has been given up.
-//   Otherwise nothing could end it.
+//   Otherwise nothing could end the call.
+
+import type { CallOptions } from '../../api/call-options.ts'
+import { BadInputError } from '../../api/errors.ts'
+import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
 
 /** The time of a call without a `timeoutMs`, and the length of a lease. */
 export const DEFAULT_TIMEOUT_MS = 30_000
 
-/** Leaves most of a lease for a failover. */
+/** The time between two polls. It is short, so that most of a lease is left for a failover. */
 export const POLL_MS = 5000
+
+/** Throws BadInputError. */
+export function timeoutOf({ timeoutMs = DEFAULT_TIMEOUT_MS }: Pick<CallOptions, 'timeoutMs'>): number {
+  if (timeoutMs > 0 && !Number.isNaN(timeoutMs)) return Math.min(timeoutMs, MAX_TIMEOUT_MS)
+  throw new BadInputError(`timeoutMs is ${timeoutMs}: give a number of milliseconds above 0`)
+}

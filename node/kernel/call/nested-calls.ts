@@ -33,12 +33,12 @@ const TRANSIENT: ReadonlyMap<string | undefined, 'outage' | 'unanswered'> = new 
 ])
 
 export interface NestedCallsInit {
-  /** The IDs of the calls follow from this one. */
+  /** The ID of the running call, from which the IDs of its nested calls follow. */
   readonly root: CallId
   readonly seed: () => Seed
-  /** It is a step, or stems from one. */
+  /** The run is a step of a workflow, or stems from one. */
   readonly ofStep?: true | undefined
-  /** As in the head of that step's workflow. */
+  /** Passed on as `CallFrame.restored`. */
   readonly restored?: Restored | undefined
   /** For a keyed read: the key from which its calls derive theirs [keyed-read-stores-nothing]. */
   readonly ofRead?: CallKey | undefined
@@ -46,7 +46,7 @@ export interface NestedCallsInit {
   readonly isLast?: (() => boolean) | undefined
 }
 
-/** What the calls after a checkpoint have in place of the first root, the first seed, and the mark of their scope. */
+/** After a checkpoint, these replace `root` and `seed` of `NestedCallsInit`, and the low-water mark of the scope. */
 interface AfterCheckpoint {
   readonly root: CallId
   readonly seed: Seed
@@ -63,16 +63,16 @@ export interface NestedCall {
 
 export class NestedCalls {
   readonly init: NestedCallsInit
-  /** For a test mesh. */
+  /** Lets a test mesh see each nested call. */
   onCall: ((id: CallId, call: NestedCall) => void) | undefined
-  /** The run ends with this error, even if its code catches it: it may have got the result of another call before. */
+  /** The run ends with this error, even if its code catches it, because the run may have got another call's result before. */
   ambiguity: ErrorFrame | undefined
   hasCleanedUp = false
-  /** Made on demand, because most runs call nobody. */
+  /** How often each call was made, and the writing methods that were called at each actor. Undefined until the first call. */
   #made: { counts: Occurrences; readonly methods: Map<ActorKey, Set<string>> } | undefined
-  /** Defined if the mesh has failed a call, and no write has begun since. */
+  /** How the mesh has failed the latest call that it failed. Undefined if a write has begun since. */
   #last: 'refused' | 'unanswered' | 'outage' | undefined
-  /** A write that may or may not have taken effect. */
+  /** The actor and method of a write that may or may not have taken effect. */
   #unknown: string | undefined
   #afterCheckpoint: AfterCheckpoint | undefined
 
@@ -92,12 +92,12 @@ export class NestedCalls {
     return this.#afterCheckpoint?.seed ?? this.init.seed()
   }
 
-  /** Undefined while the calls have the mark of their scope. */
+  /** Undefined before the first checkpoint, while the calls carry the low-water mark of their scope. */
   get lowWaterMark(): (() => number) | undefined {
     return this.#afterCheckpoint?.lowWaterMark
   }
 
-  /** [checkpoint-renumbers-calls]. How the earlier calls have ended no longer matters for a retry. */
+  /** Call it after a checkpoint [checkpoint-renumbers-calls]. How the earlier calls have ended no longer matters for a retry. */
   continueWith(next: AfterCheckpoint): void {
     const isRenumbered = next.root.n !== this.#afterCheckpoint?.root.n
     if (this.#made !== undefined && isRenumbered) this.#made.counts = new Occurrences()
@@ -105,19 +105,19 @@ export class NestedCalls {
     this.#last = this.#unknown = undefined
   }
 
-  /** [last-run-cleans-up] */
+  /** Whether an aborted run may still make this call: a new method of an actor that it has written to [last-run-cleans-up]. */
   mayCleanUp({ key }: Target, method: string): boolean {
     const may = this.#made?.methods.get(key)?.has(method) === false && this.init.isLast?.() === true
     this.hasCleanedUp ||= may
     return may
   }
 
-  /** Names the next call. */
+  /** Gives the run's next call its ID, its seed and its key. */
   begin(call: NestedCall): { readonly id: CallId; readonly seed: Seed; readonly key: CallKey | undefined } {
     const { target, method, key } = call
     const { ofRead } = this.init
     const root = this.#afterCheckpoint?.root ?? this.init.root
-    const mayWrite = target.info?.readOnly.has(method) !== true // A read takes nothing, and undoes nothing.
+    const mayWrite = target.info?.readOnly.has(method) !== true // A read can neither take a lock nor free one.
     if (mayWrite) this.#last = undefined
     this.#made ??= { counts: new Occurrences(), methods: new Map() }
     const { counts, methods } = this.#made
@@ -131,9 +131,9 @@ export class NestedCalls {
     const above = readPath(root.path)
     // Unlike the root's number, its seed outlasts a restore [step-calls-outlast-restore].
     const parent = above ? siblingPlace(above) : `${own} ${root.path}`
-    // A call with a key has no rival for its place.
+    // A keyed call gets a route of its own, so it is never ambiguous with another call of the same method.
     const [route, position] = key ? [identity, 0] : [partOf(`${parent} ${to}`), counts.next(to)]
-    // Nor does a read or a cleanup stand in for a write with another method.
+    // Only plain writes are counted per actor. A read or a cleanup in the place of another run's write is not ambiguous.
     const isCounted = mayWrite && !key && !this.hasCleanedUp
     const slot = partOf(
       isCounted ? `${parent} ${counts.next(target.key)} ${target.key}` : siblingPlace({ route, position }),
@@ -149,9 +149,10 @@ export class NestedCalls {
     return { id, seed: { id: hashOf(`${own} ${throws} ${which}`), at }, key: key ?? (derived || undefined) }
   }
 
+  /** Notes how a nested call has failed, which `threw` needs. */
   failed({ target, method, key }: NestedCall, error: unknown, answer: ErrorAnswer | undefined): void {
     if (error instanceof AmbiguousRerunError) this.ambiguity ??= toFrame(error)
-    if (answer !== undefined && !answer.isRefusal && !answer.isInterrupted) return // Its method has thrown.
+    if (answer !== undefined && !answer.isRefusal && !answer.isInterrupted) return // The called method has thrown.
     const ofMesh = error instanceof MeshError ? error : undefined
     const how = answer?.isPostponed
       ? 'outage'
@@ -168,7 +169,7 @@ export class NestedCalls {
       this.#unknown = `${target.key}.${method}`
   }
 
-  /** How the run has ended, if it has thrown that in time, and the error to report. */
+  /** For a run that has thrown `error` before its time was over: its outcome for `ruleFor`, and the error to report. */
   threw(error: ErrorFrame): readonly [RunOutcome, ErrorFrame] {
     if (this.ambiguity !== undefined) return ['ambiguous', this.ambiguity]
     const last = this.#last ?? 'threw'

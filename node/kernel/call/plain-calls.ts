@@ -1,5 +1,5 @@
-// The calls that the role `call` allows: those that an app makes. Only actors and the runtime
-// of a host call in another's name, reach private methods, or read and replace a state.
+// Checks the frames of a peer that has only the role `call`. Such a peer may make the *plain* calls of an app. Only actors, and
+// the runtime of a host, may call in another's name, reach private methods, or read and replace a state.
 
 import { decodeArguments } from '../../../checkpoint/records/codec.ts'
 import { isPlain } from '../../../checkpoint/records/patches.ts'
@@ -22,7 +22,7 @@ import { singleActor } from '../../driver/registry-shapes.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { DEAD_LETTERS_TYPE, isReserved } from '../type/reserved.ts'
 
-/** A year. The time of the retry must be one that a record can hold. */
+/** A year. With a longer pause before a dead letter's retry, the time of that retry might not fit into a record. */
 const MAX_PAUSE_MS = 365 * 24 * 3600_000
 
 export const isCallOf = (peer: PeerId, { id: { caller } }: Pick<CallFrame, 'id'>): boolean =>
@@ -49,10 +49,10 @@ const BUILT_IN_GRANTS = new Map(Object.entries(GRANTS.builtIn))
 export const isForCallers = (actor: ActorKey): boolean =>
   !isReserved(actor) || isAmong('call', BUILT_IN_GRANTS.get(typeOfActor(actor)) ?? [])
 
-/** Longer than the causes, codes and names that an honest peer gives. Every list of the letters shows them. */
+/** Enough for the causes, codes and names that an honest peer gives. Longer ones would swell every list of dead letters. */
 const short = text(2000)
 
-/** A letter is stored as it comes, so it may have no other fields. */
+/** Reads an object that has no other fields than `fields`. A dead letter is stored as it comes, with any field that it has. */
 const only = (fields: Readonly<Record<string, (value: unknown) => unknown>>): Reader<unknown> => {
   const read = object<object>(fields)
   const isKnown = (name: string): boolean => Object.hasOwn(fields, name)
@@ -62,7 +62,7 @@ const only = (fields: Readonly<Record<string, (value: unknown) => unknown>>): Re
   )
 }
 
-/** Its origin is empty. With more, it would be retried as an alarm. */
+/** The dead letter of an app's send. Its `origin` has to be empty, or its retry could reach private methods, like an alarm. */
 const failedSend = only({
   origin: only({}),
   seed: optional(
@@ -81,7 +81,7 @@ const failedSend = only({
   args: bytes,
   init: bytes,
   version: optional(count),
-  // An app makes one attempt. A huge count would grow into one that no record can hold.
+  // An app makes one attempt. With each retry, a huge count would grow until no record could hold it.
   attempts: where((value) => value === 1, '1'),
   cause: short,
   code: optional(short),

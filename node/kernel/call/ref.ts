@@ -1,5 +1,5 @@
 // References: objects with the methods of the actor's class, each of which makes a call. A reference is a value: in a
-// state, an argument or a result, it is stored as the actor that it means, without the options of `with`.
+// state, an argument or a result, it is stored as the type and name of its actor, without the options of `with`.
 
 import { Reference, type Referent } from '../../../checkpoint/records/reference.ts'
 import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
@@ -10,6 +10,7 @@ import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Presence, PresenceIdentity, Watch } from '../../api/watch.ts'
+import { refuseKey } from './keys.ts'
 import type { Through } from './through.ts'
 
 /** The operations behind a reference. */
@@ -98,7 +99,28 @@ export function checkedOptions(options: CallOptions = {}): CallOptions {
   return options
 }
 
-/** Makes every name a one-way call, or a watch. The object itself can be called too, as an actor's own method of that name. */
+export function checkSendOptions(options: CallOptions, method: string): void {
+  if (options.mustExist)
+    throw new BadInputError(
+      `${method} was called by send, which takes no mustExist: give its class the option creates`,
+    )
+  if (options.durability !== undefined)
+    throw new BadInputError(`${method} was called by send, which returns nothing: call it without durability`)
+  refuseKey(
+    options,
+    `${method} was called by send, which could not tell you of a refusal`,
+    'Call the method with it, and await the answer',
+  )
+}
+
+export function checkDurability(value: unknown): void {
+  if (value === undefined || value === 'synced') return
+  throw new BadInputError(
+    `durability is ${JSON.stringify(value)}, but the only durability is 'synced': on the disks of a majority. Write that, or leave it out. To answer before the disks have a change, give the class a relaxed policy, such as checkpoint: { everyMs: 100 }`,
+  )
+}
+
+/** Makes `ref.send` or `ref.watch`. The result can be called too, in case the actor has a method of that name. */
 function makeWay(way: 'send' | 'watch', invoke: Invoke, options: CallOptions): unknown {
   return new Proxy((...args: unknown[]) => invoke.call(way, args, options), {
     get(_target, name) {

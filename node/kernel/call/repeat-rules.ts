@@ -26,7 +26,7 @@ export type CallKind =
   | 'plain'
   /** A send of the app, or a call of it without a time limit. */
   | 'patient'
-  /** A call of a method that is none of those below, or any read by one. */
+  /** A nested call that is of none of the kinds below, or any nested read. */
   | 'nested'
   /** A send or an alarm. */
   | 'task'
@@ -42,21 +42,21 @@ export type CallKind =
 export type RunOutcome =
   | 'returned'
   | 'threw'
-  /** It threw, and nobody waits for the error. */
+  /** The code threw, and nobody waits for the error. */
   | 'unheard'
-  /** It threw after the mesh had refused its last call, as for a deadlock. */
+  /** The code threw after the mesh had refused its last call, for example to end a deadlock. */
   | 'refused'
-  /** Its last call has got no answer in time, and it has passed that error on. */
+  /** The run's last call has got no answer in time, and the code has passed that error on. */
   | 'unanswered'
-  /** The same, because the mesh could not serve that actor, as during a failover. */
+  /** Like `unanswered`, but because the mesh could not serve the called actor, as during a failover. */
   | 'outage'
-  /** It has caught one of those two errors, and thrown its own. So it does not want to wait for that actor. */
+  /** The code has caught the error of `unanswered` or `outage`, and thrown its own. So it does not want to wait. */
   | 'gave up'
-  /** Its caller has cancelled it, or its time is over. */
+  /** The caller has cancelled the call, or the call's time is over. */
   | 'aborted'
-  /** Its time is over in a run by which its actor was finishing it. */
+  /** The time is over in a run that the actor itself had started, to finish an interrupted call. */
   | 'overran'
-  /** Nobody can tell which of its calls have taken effect. */
+  /** Nobody can tell which of the run's calls have taken effect. */
   | 'ambiguous'
 
 export interface Rule {
@@ -64,7 +64,7 @@ export interface Rule {
   readonly record: 'result' | 'result if changed' | 'error' | 'error for ID' | 'paused' | 'nothing'
   /** To its caller, an `interrupted` call is one without an answer. */
   readonly answer: 'result' | 'error' | 'interrupted'
-  /** The next run, if there is one. The last two make the same calls: `wait` uses up no attempt, and `finish` needs no caller. */
+  /** The next run, if any. `wait` and `finish` make the same calls too. `wait` uses up no attempt; `finish` needs no caller. */
   readonly retry: 'none' | 'new calls' | 'same calls' | 'wait' | 'finish'
 }
 

@@ -1,8 +1,9 @@
 // The scope of the running code: the call to which it belongs. It leads `this.state` to the call's own draft, and gives
-// the calls to other actors their IDs. Timers and promises that a method leaves behind still run in its scope, which is
-// then closed. So their errors can be attributed to the actor (stray-errors.ts).
+// the calls to other actors their IDs. Timers and promises that a method leaves behind still run in the method's scope, which is
+// closed by then. So their errors can be attributed to the actor (stray-errors.ts).
 //
-// The asynchronous context names the scope, and a batcher passes that on to the requests of strangers.
+// The asynchronous context holds the scope. A batcher that many requests share runs them all in the context of the first request,
+// so the context alone does not prove that a request is the method's own (through.ts).
 //
 // - [node-is-never-undone] A request through the node joins nothing that a method could take back: neither its transaction,
 //   nor its outbox.
@@ -28,12 +29,11 @@ import type { RunSpan } from '../../ports/tracing.ts'
 import type { Answer } from '../messages/frames.ts'
 import type { Attempt } from '../messages/transaction-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { Bypass } from './bypass.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import { Cancellation } from './cancellation.ts'
 import type { NestedCall, NestedCalls } from './nested-calls.ts'
 import type { Target } from './target.ts'
-import { through } from './through.ts'
+import { Bypass, through } from './through.ts'
 import type { Waits } from './waits.ts'
 
 /** The scope of the running code; undefined outside of methods, and after the method returned. */
@@ -42,26 +42,26 @@ export function currentScope(): CallScope | undefined {
   return call instanceof CallScope ? call : undefined
 }
 
-/** Whether the scope is that of a method in a transaction. Only `tx` enters the scope of a function, which has no chain. */
+/** Whether the scope belongs to a method in a transaction. The scope of a `node.transaction` has an empty chain. */
 export const isTransactingMethod = (scope: CallScope | undefined): boolean =>
   scope?.transaction !== undefined && scope.chain.length > 0
 
 /** Leaves the scope, and keeps the rest of the asynchronous context. */
 export const withoutScope = <T>(start: () => T): T => running.run(undefined, start)
 
-/** Starts a request through the node [node-is-never-undone]. */
+/** Starts a request that is made through the node, outside of the running method's transaction [node-is-never-undone]. */
 export const asNode = <T>(start: () => T): T =>
   isTransactingMethod(currentScope()) ? withoutScope(start) : start()
 
 export const OF_NODE = through(asNode)
 
-/** The key of a method of every actor's context, which ties a reference to one of its calls (execute/context.ts). */
+/** Names a hidden method of every actor's context, which ties a reference to one call of that actor (execute/context.ts). */
 export const OWN_REF = Symbol('own reference')
 
-/** The error handler of the object whose code runs, or which started it. Undefined for code of the app. */
+/** The handler for uncaught errors of the actor whose code is running, or has started this code. Undefined for the app. */
 export const currentStrayed = (): Strayed | undefined => running.getStore()?.strayed
 
-/** Runs work that belongs to no call. Its uncaught errors stay those of the running code. */
+/** Runs `work` outside of any call. Its uncaught errors still go to the handler of the running code. */
 export const besideCalls = <T>(work: () => T): T => runAs({ open: false, strayed: currentStrayed() }, work)
 
 /** A call's view of its actor's state. */
@@ -72,9 +72,9 @@ export interface CallState {
   encodeResult(result: unknown): Uint8Array
   /** Returns the change as encoded patches, or undefined if there is none. Throws for values that cannot be stored. */
   finish(): Uint8Array | undefined
-  /** The same for a checkpoint, after which the method goes on. */
+  /** Like `finish`, but for a checkpoint: the method goes on, and may change more. */
   changeSoFar?(): Uint8Array | undefined
-  /** A checkpoint has led to that state, so the next change is the one since then. */
+  /** A checkpoint has stored `copy`, so the next patches are relative to `copy`. */
   saved?(copy: StateCopy): void
   discard(): void
 }
@@ -82,7 +82,7 @@ export interface CallState {
 /** What a method has done since its last checkpoint, or since its run began. */
 export interface Checkpoint {
   readonly patches: Uint8Array | undefined
-  /** It has made a write, changed its task queue or drawn a random ID [checkpoint-renumbers-calls]. */
+  /** The method has made a writing call, changed its task queue or drawn a random ID [checkpoint-renumbers-calls]. */
   readonly hasUsedIds: boolean
 }
 
@@ -105,13 +105,13 @@ export interface Supervisor {
   readonly isLasting: boolean
   /** The code cannot await a send, so the refusal of one is reported as a `mistake`. */
   readonly isSynchronous: boolean
-  /** Throws if the code may not do that. `actor` is for the message. */
+  /** Throws if the code may not do `action`. `actor` is for the error's message. */
   check(action: 'call' | 'checkpoint' | 'callId' | 'idempotencyKey', actor?: ActorKey): void
   /** The error for code whose scope has no state, task queue or seed. `what`: the intended action, such as "use this.state". */
   cannot(what: string): Error
   /** Fails the work, even if its code catches the returned error. */
   mistake<Thrown>(error: Thrown): Thrown
-  /** Returns the error to report for one that the code has thrown. */
+  /** Turns an error that the code has thrown into the error to report. */
   explain(error: unknown): unknown
 }
 
@@ -120,7 +120,7 @@ export interface JoinedCall {
   readonly identity: CallIdentity
   readonly transaction: Attempt
   readonly seed: Seed
-  /** Call it with the host's answer, if there was one. Returns an error that replaces the outcome, or undefined. */
+  /** Call it when the call has ended, with the host's answer, if any. May return an error that replaces the outcome. */
   readonly ended: (answer: Answer | undefined, error?: unknown) => unknown
 }
 
@@ -131,18 +131,18 @@ export interface InTransaction {
   draft: CallState | undefined
   /** Throws if the call cannot take part, or the attempt is over. */
   join(call: NestedCall): JoinedCall
-  /** The time of this query counts as waiting, and not as that of slow code. */
+  /** Counts the time until `query` settles as waiting, so that the transaction is not failed for slow code. */
   waitFor<Result>(query: Promise<Result>): Promise<Result>
   /** The rows in `table` of the type's actors that the transaction has changed (transaction/ranges.ts). */
   changedRows(
     type: string,
     table: Uint8Array,
   ): Promise<readonly (readonly [name: string, rows: Uint8Array])[]>
-  /** The commit checks that no other call has moved a row in that range. */
+  /** Notes a range that was read. The commit checks that no other call has moved a row in it. */
   addRange(range: Uint8Array): void
 }
 
-/** Answers the calls that a method makes, instead of their actors. A live query does that, to follow what it has read. */
+/** Answers the calls that a method makes, in place of their actors. So a live query, for example, learns what it reads. */
 export interface CallInterceptor {
   /** Resolves with the encoded result. Throws at once for an invalid call. */
   call(
@@ -167,23 +167,23 @@ interface Lease {
 export interface CallScopeInit {
   readonly transaction?: InTransaction | undefined
   readonly interceptor?: CallInterceptor | undefined
-  /** Takes the sends of code that has no actor. */
+  /** Takes the sends of code that has no actor, and thus no task queue. */
   readonly outbox?: Outbox | undefined
   /** Undefined in hooks, which may run again: the calls that they make get independent IDs. */
   readonly calls?: NestedCalls | undefined
-  /** For a method, a step or a turn. A function, because most never need it. */
+  /** The source of the code's IDs and time. A function, because most methods never need their seed. */
   readonly seed?: (() => Seed) | undefined
   readonly supervisor?: Supervisor | undefined
-  /** For a read. */
+  /** For a read, which has no `taskQueue` from which to list workflows and alarms. */
   readonly lists?: TaskQueueLists | undefined
   readonly lowWaterMarks: CallLowWaterMarks
-  /** The actors that wait for this call, beginning with the root call's, and its own actor. */
+  /** The actors that wait for this call, beginning with the root call's actor, and last the actor that runs this call. */
   readonly chain: readonly ActorKey[]
   /** When the caller stops waiting, on the clock of this peer. */
   readonly deadline: number
-  /** Has a later deadline, once the lease of the call was renewed (long-calls.ts). */
+  /** Its deadline moves beyond `deadline` whenever the caller renews the call's lease (long-calls.ts). */
   readonly lease?: Lease | undefined
-  /** As in `CallFrame`. */
+  /** A caller has set a `timeoutMs` for this call, or for a call above it. */
   readonly isTimed?: boolean | undefined
   readonly cancellation: Cancellation
   /** Resolves when others may see the state that the call has seen [output-gate]. */
@@ -192,7 +192,7 @@ export interface CallScopeInit {
   readonly save?: ((checkpoint: Checkpoint) => Promise<void>) | undefined
   /** False once this run is discarded. The call may still run, but can make no further calls. */
   readonly goesOn?: () => boolean
-  /** True once another run may make this one's calls again, with the same IDs [abandoned-run-stops-calling]. */
+  /** True once a rerun may make this run's calls again, with the same IDs [abandoned-run-stops-calling]. */
   readonly isOver?: () => boolean
   /** Undefined for reads of a copy, and in a worker, whose calls the peer's thread makes. */
   readonly waits?: Waits
@@ -219,37 +219,30 @@ export class CallScope implements RunningCall {
   /** Defined in a transaction. */
   readonly bypass: Bypass | undefined
   readonly interceptor: CallInterceptor | undefined
-  readonly #outbox: Outbox | undefined
   readonly seed: (() => Seed) | undefined
   /** How many random IDs the code has drawn. Undefined until it uses any ID of its context. */
   drawn: number | undefined
   readonly supervisor: Supervisor | undefined
-  readonly #lists: TaskQueueLists | undefined
   readonly lowWaterMarks: CallLowWaterMarks
   readonly chain: readonly ActorKey[]
-  readonly #deadline: number
-  readonly #lease: Lease | undefined
   readonly isTimed: boolean | undefined
-  readonly #cancellation: Cancellation
   open = true
-  readonly #gate: () => Promise<void>
-  readonly #goesOn: (() => boolean) | undefined
   readonly isOver: (() => boolean) | undefined
-  readonly #taskQueue: TaskQueueView | undefined
   readonly waits: Waits | undefined
   readonly strayed: Strayed | undefined
   readonly origin: Origin | undefined
-  readonly #span: RunSpan | undefined
+  readonly #init: CallScopeInit
+  /** The output gate, from the method's first call to another actor until its next checkpoint. */
   #passed: Promise<void> | undefined
-  readonly #save: CallScopeInit['save']
-  /** The executor, unless the method only reads. */
+  /** The executor, which computes the patches of a checkpoint. Undefined if the method only reads. */
   checkpointer: { checkpoint(scope: CallScope): Promise<void> } | undefined
-  /** The calls to other actors that may write, and have no answer yet. Undefined until the method makes one. */
+  /** The calls to other actors that may write, and have no answer yet. Undefined until the method makes such a call. */
   #writes: { open: number; answered?: () => void } | undefined
-  /** It has made a write or changed its task queue since its last checkpoint. */
+  /** The method has made a writing call, or changed its task queue, since its last checkpoint. */
   #hasActed = false
 
   constructor(init: CallScopeInit, owner: object, draft?: CallState, strayed?: Strayed, origin?: Origin) {
+    this.#init = init
     this.owner = owner
     this.draft = draft
     this.calls = init.calls
@@ -257,40 +250,30 @@ export class CallScope implements RunningCall {
     if (init.transaction) init.transaction.draft = draft
     this.bypass = init.transaction && new Bypass()
     this.interceptor = init.interceptor
-    this.#outbox = init.outbox
     this.seed = init.seed
     this.supervisor = init.supervisor
-    this.#lists = init.lists
     this.lowWaterMarks = init.lowWaterMarks
     this.chain = init.chain
-    this.#deadline = init.deadline
-    this.#lease = init.lease
     this.isTimed = init.isTimed
-    this.#cancellation = init.cancellation
-    this.#gate = init.gate
-    this.#save = init.save
-    this.#goesOn = init.goesOn
     this.isOver = init.isOver
-    this.#taskQueue = init.taskQueue
     this.waits = init.waits
     this.strayed = strayed
     this.origin = origin
-    this.#span = init.span
   }
 
   /** When the caller stops waiting, as far as that is known now. */
   get deadline(): number {
-    return Math.max(this.#deadline, this.#lease?.deadline ?? Number.NEGATIVE_INFINITY)
+    return Math.max(this.#init.deadline, this.#init.lease?.deadline ?? Number.NEGATIVE_INFINITY)
   }
 
   run<T>(work: () => T): T {
     const { bypass } = this
-    const span = this.#span
+    const { span } = this.#init
     const watched = bypass === undefined ? work : () => bypass.watch(work)
     return runAs(this, span === undefined ? watched : () => span.within(watched))
   }
 
-  /** The same reference, as one that this call has made. The function of a transaction has no actor, and `tx` does that. */
+  /** Ties `ref` to this call. The function of a transaction has no actor's context, so there `tx` ties its references. */
   own(ref: AnyRef): AnyRef {
     const { context } = this.owner as { context?: { [OWN_REF](ref: AnyRef, maker: CallScope): AnyRef } }
     return context?.[OWN_REF](ref, this) ?? ref
@@ -299,7 +282,7 @@ export class CallScope implements RunningCall {
   /** Returns the task queue if the method may change it. `what`: the intended action, for the error. */
   changing(what: string): TaskQueueView {
     this.#hasActed = true
-    if (this.#taskQueue !== undefined) return this.#taskQueue
+    if (this.#init.taskQueue !== undefined) return this.#init.taskQueue
     if (this.supervisor) throw this.supervisor.cannot(what)
     throw new StateError(
       `a read-only method of ${this.chain.at(-1)} can't ${what}, because that changes the actor. Do it in a method that is neither listed in readOnly nor onDeactivate`,
@@ -307,16 +290,16 @@ export class CallScope implements RunningCall {
   }
 
   workflows(): readonly WorkflowStatus[] {
-    return this.#taskQueue?.workflows.list() ?? this.#listing('workflows').workflows()
+    return this.#init.taskQueue?.workflows.list() ?? this.#listing('workflows').workflows()
   }
 
   alarms(): readonly ScheduledCall[] {
-    return this.#taskQueue?.list() ?? this.#listing('alarms').alarms()
+    return this.#init.taskQueue?.list() ?? this.#listing('alarms').alarms()
   }
 
   #listing(what: keyof TaskQueueLists): TaskQueueLists {
-    this.draft?.reads?.addEverything() // A read set has no places for these lists.
-    if (this.#lists !== undefined) return this.#lists
+    this.draft?.reads?.addEverything() // A read set cannot name these lists, so any change counts as a change of them.
+    if (this.#init.lists !== undefined) return this.#init.lists
     if (this.supervisor) throw this.supervisor.cannot(`list ${what}`)
     throw new StateError(
       `${this.chain.at(-1)} can't list its ${what} in onDeactivate. Do it in another method`,
@@ -326,7 +309,7 @@ export class CallScope implements RunningCall {
   /** Makes a send. Code that cannot await a refusal fails instead, or the send would be lost silently. */
   sending<T>(send: (outbox: Outbox) => T): T | undefined {
     try {
-      return send(this.#outbox ?? this.changing('send'))
+      return send(this.#init.outbox ?? this.changing('send'))
     } catch (error) {
       if (!this.supervisor?.isSynchronous) throw error
       return void this.supervisor.mistake(error)
@@ -335,16 +318,16 @@ export class CallScope implements RunningCall {
 
   /** Aborted when the call is cancelled. */
   get signal(): AbortSignal {
-    this.#cancellation.attribution = { strayed: this.strayed, origin: this.origin }
-    return this.#cancellation.signal
+    this.#init.cancellation.attribution = { strayed: this.strayed, origin: this.origin }
+    return this.#init.cancellation.signal
   }
 
-  /** True if others than the caller may know about the call. */
+  /** The method has called another actor, or asked for a checkpoint, so others than its caller may know of this run. */
   get hasCalledOut(): boolean {
     return this.#passed !== undefined
   }
 
-  /** Counts a call of the method as open until the returned function is called, unless it is known to be a read. */
+  /** Counts a nested call as open until the returned function is called. Calls that are known to be reads do not count. */
   beginCall(target: TypeInfo | undefined, method: string): (() => void) | undefined {
     if (target?.readOnly.has(method)) return undefined
     this.#hasActed = true
@@ -356,7 +339,7 @@ export class CallScope implements RunningCall {
     }
   }
 
-  /** Resolves when no write of the method is open, and `pause` has let it take the answers. */
+  /** Resolves when the method has no open writing call. `pause` lets the method react to the answers, perhaps with more calls. */
   async writesAnswered(pause: () => Promise<void>): Promise<void> {
     const writes = this.#writes
     if (writes === undefined) return
@@ -377,11 +360,11 @@ export class CallScope implements RunningCall {
     hasUsedIds = this.#hasActed || Boolean(this.drawn),
   ): Promise<void> {
     this.supervisor?.check('checkpoint', this.chain.at(-1))
-    if (this.#save === undefined) throw new StateError(this.#whyNoCheckpoint())
-    this.#passed = undefined // The next calls depend on this record.
+    if (this.#init.save === undefined) throw new StateError(this.#whyNoCheckpoint())
+    this.#passed = undefined // Later calls have to wait at the output gate for the checkpoint's record.
     if (this.drawn !== undefined) this.drawn = 0
     this.#hasActed = false
-    return this.#save({ patches, hasUsedIds })
+    return this.#init.save({ patches, hasUsedIds })
   }
 
   #whyNoCheckpoint(): string {
@@ -391,13 +374,13 @@ export class CallScope implements RunningCall {
     return `${start} hook. Put the work into a method, and start that with this.schedule.after(0, this.method)`
   }
 
-  /** All calls of a method share one gate, because they depend on the same state. */
+  /** Waits at the output gate before a nested call. A method's calls share one wait, because they depend on the same state. */
   async pass(): Promise<void> {
     this.supervisor?.check('call')
-    this.#passed ??= this.#gate()
-    this.#passed.catch(() => {}) // callers that wait for it get the error
+    this.#passed ??= this.#init.gate()
+    this.#passed.catch(() => {}) // No unhandled rejection: each call that awaits the gate gets the error.
     await (this.waits?.leaving(this.#passed) ?? this.#passed)
-    if (this.#goesOn?.() === false)
+    if (this.#init.goesOn?.() === false)
       throw new MeshUnavailableError(
         `${this.chain.at(-1)} has left this peer, or the method or step that made this call has ended. Await the call, or use ref.send`,
         { executed: 'no' },

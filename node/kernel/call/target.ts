@@ -1,26 +1,32 @@
 // The meaning of a reference: an actor, its type, and the arguments for its first start.
 
 import { inspect } from 'node:util'
+import { isBytes } from '../../../checkpoint/realms.ts'
 import { decodeArguments, encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { versionAt } from '../../../mesh/capabilities.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { actorKey } from '../../../mesh/ids.ts'
-import { BadInputError, UnserialisableStateError } from '../../api/errors.ts'
+import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
+import type { RegistryState } from '../../../mesh/registry/types.ts'
+import { BadInputError, TooLargeError, UnserialisableStateError } from '../../api/errors.ts'
+import { hasArguments } from '../type/stored-work.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
-/** The type and its class (if known), the name, and arguments for the first start. */
 export interface Target {
   readonly key: ActorKey
   readonly type: string
   readonly name: string
+  /** Undefined if this peer does not have the class. */
   readonly info: TypeInfo | undefined
+  /** The encoded arguments of the constructor. */
   readonly init: Uint8Array
-  /** For a send of an attached process, whose class may be another than `info` [work-knows-its-version]. */
+  /** For a send of an attached process: the version of its class, which may differ from `info` [work-knows-its-version]. */
   readonly workVersion?: number | undefined
   /**
    * The reference came from `node.actor`, so many methods may share it, as in a batcher. Its calls inherit neither the
-   * signal nor the deadline of the method that happens to make them, and it cannot undo them [node-is-never-undone].
+   * signal nor the deadline of the method that happens to make them, and that method cannot undo them [node-is-never-undone].
    */
   readonly isOfNode?: true
 }
@@ -59,10 +65,10 @@ export function makeTarget(
   }
 }
 
-/** Smaller arguments of a constructor go with every call, because any call may be the one that creates its actor. */
+/** Constructor arguments up to this size go with every call, because any call may be the one that creates its actor. */
 const SMALL_INIT_BYTES = 1024
 
-/** Targets with larger arguments whose actors are known to exist, so that calls can omit them. */
+/** The targets with larger arguments whose actors are known to exist. Their calls leave the arguments out. */
 const existing = new WeakSet<Target>()
 
 export function noteExists(target: Target, exists: boolean): void {
@@ -71,7 +77,7 @@ export function noteExists(target: Target, exists: boolean): void {
   else existing.delete(target)
 }
 
-/** For {@link CallFrame.init}. */
+/** The `init` of a call's frame. */
 export const initFor = (target: Target): Uint8Array => (existing.has(target) ? NO_ARGUMENTS : target.init)
 
 export function encodeArguments(args: readonly unknown[], what: string): Uint8Array {
@@ -86,7 +92,7 @@ export function encodeArguments(args: readonly unknown[], what: string): Uint8Ar
   }
 }
 
-/** Stored arguments, to show them. Any member can have sent them, so unreadable ones come as their bytes, and hide nothing else. */
+/** Decodes stored arguments for display. Any member can have sent them, so unreadable ones come as bytes, and fail no list. */
 export function argumentsIn(bytes: Uint8Array | undefined, makeRef: MakeRef): readonly unknown[] {
   if (!bytes?.length) return []
   try {
@@ -95,4 +101,36 @@ export function argumentsIn(bytes: Uint8Array | undefined, makeRef: MakeRef): re
   } catch {
     return [bytes]
   }
+}
+
+/** Arguments as values, or encoded. */
+export type Arguments = readonly unknown[] | Uint8Array
+
+/** Throws if the arguments are no plain data, or too large. */
+export function encodedWithin(target: Target, method: string, args: Arguments, maxBytes: number): Uint8Array {
+  const encoded = isBytes(args) ? args : encodeArguments(args, `${target.key}.${method}`)
+  if (encoded.length <= maxBytes) return encoded
+  throw new TooLargeError(
+    `the arguments of ${target.key}.${method} take ${encoded.length} bytes, over the limit of ${maxBytes}. Send them in several calls, or store them in the actor first`,
+  )
+}
+
+/**
+ * The version of the class for which the arguments of a send are meant [work-knows-its-version]. A sender without the class means
+ * what a call would mean now: the version at the owner of the shard, or else the oldest version in the mesh.
+ */
+export function versionOfSend(
+  target: Target,
+  args: Uint8Array,
+  registry?: RegistryState,
+): number | undefined {
+  const { key, type, info, init, workVersion } = target
+  if (!hasArguments(args) && !hasArguments(init)) return undefined
+  const declared = workVersion ?? info?.workVersion
+  if (declared !== undefined || registry === undefined) return declared
+  const shard = registry.shards.of(key)
+  const hosts = liveHostsOf(registry, type)
+  const owners = hosts.filter(({ boot }) => boot === shard?.owner)
+  const versions = (owners.length > 0 ? owners : hosts).map((host) => versionAt(host, type))
+  return versions.length > 0 ? Math.min(...versions) : shard && (shard.version ?? 0)
 }

@@ -4,7 +4,7 @@
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Backoff } from '../../ports/timing.ts'
-import type { Awaited } from '../messages/cycle-frames.ts'
+import type { Awaited } from '../messages/frames.ts'
 
 /** A call for which a run waits. */
 export interface Waiting {
@@ -12,33 +12,34 @@ export interface Waiting {
   readonly to: ActorKey
   /** Undefined while the call is on no host, or its answer has arrived: then its caller can continue by itself. */
   readonly awaited: Awaited | undefined
-  /** Its host has said that it is a computation, or waits behind one [only-computations-run-long]. */
+  /** The host has said that the call is a computation, or waits behind one [only-computations-run-long]. */
   readonly isLong?: boolean
 }
 
 export type LookForCycle = (waits: Waits) => void
 
-/** A call that takes longer may be in a cycle. Until then, it costs only a timer. */
+/** A run looks for a cycle after it has waited this long. Until then, the wait costs only a timer. */
 const LOOK_FIRST_MS = 100
 const LOOK_MOST_MS = 2000
 /**
- * A call of the actor itself may come from background work, and nothing shows whether the method awaits it. So the method
- * has this long to return. A real deadlock blocks its actor meanwhile.
+ * A call to the run's own actor may come from background work, and nothing shows whether the method awaits it. So the call counts
+ * as awaited only if the method has not returned after this time. A real deadlock blocks its actor for so long.
  */
 const OWN_CALL_MS = 1000
 
 export class Waits {
   /** The actor whose method runs. */
   readonly actor: ActorKey
-  /** Called when one of its calls turns out to be long. */
+  /** Called when one of the run's calls turns out to be long. */
   onLong: (() => void) | undefined
   readonly #boot: string
   readonly #run: number
   readonly #clock: Clock
   readonly #look: LookForCycle
-  /** Made on demand, because most methods call nobody. With the time from which each counts as awaited. */
+  /** The open calls, each with the time from which it counts as awaited. Made on demand, because most methods call nobody. */
   #calls: Map<Waiting, number> | undefined
   #made = 0
+  /** How many waits in `leaving` are open. */
   #leaving = 0
   #computedAt = Number.NEGATIVE_INFINITY
   #timer: { cancel(): void } | undefined
@@ -53,18 +54,18 @@ export class Waits {
     this.#look = look
   }
 
-  /** Changes with every call that the run makes, which makes earlier findings invalid. */
+  /** Names the run for a probe. It changes with every call that the run makes, so a probe notices that the run has moved on. */
   get mark(): string {
     return `${this.#boot} ${this.#run}.${this.#made}`
   }
 
-  /** Undefined if the run can continue by itself. */
+  /** The calls for which the run waits. Undefined if something else could let the run continue. */
   get calls(): readonly Awaited[] | undefined {
     if (this.#leaving > 0) return undefined
     const awaited = [...(this.#calls ?? [])].map(([call, from]) =>
       from > this.#clock.now() ? undefined : call.awaited,
     )
-    return awaited.some((each) => each === undefined) ? undefined : (awaited as readonly Awaited[])
+    return awaited.every((each) => each !== undefined) ? awaited : undefined
   }
 
   /** When the run has last waited for a computation, on the monotonic clock. -∞ if it never has. */
@@ -72,12 +73,12 @@ export class Waits {
     return this.#calls?.keys().some(({ isLong }) => isLong) ? this.#clock.now() : this.#computedAt
   }
 
-  /** The actors from which it waits for an answer, each once. */
+  /** The actors from which the run waits for an answer, each once. */
   get actors(): readonly ActorKey[] {
     return [...new Set([...(this.#calls ?? [])].map(([{ to }]) => to))]
   }
 
-  /** Waits for the output gate, or for an index. Meanwhile the run does not count as blocked by another actor. */
+  /** Awaits something that is no actor, such as the output gate. Meanwhile the run does not count as blocked by another actor. */
   async leaving<Result>(passed: Promise<Result>): Promise<Result> {
     this.#leaving++
     try {

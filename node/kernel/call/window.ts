@@ -2,36 +2,43 @@
 // links it would arrive in batches that take seconds to read, with the heartbeats behind them, and a host pays nearly as
 // much for refusing a call as for answering it.
 //
-// - [bounded-calls-in-flight] Only so many calls are under way. One that has had no answer for a second does not count
-//   any more, so calls that hang or take long hold up no others for longer than that.
+// - [bounded-calls-in-flight] At most `WINDOW_BYTES` of calls are under way. A call that has had no answer for a second does not
+//   count any more, so calls that hang or take long hold up no others for longer than that.
 // - [window-keeps-order] The calls to one actor leave in their order, and actors take turns.
-// - [window-sheds-load] If the wait gets too long, new calls are refused, as a host does it (patience.ts).
+// - [window-sheds-load] If the wait gets too long, new calls are refused. `Patience` decides that, here and at a host.
+// - [admit-whole-burst] A burst gets in whole: none is refused until an earlier call has waited for a fifth of the new call's time.
+// - [short-queue-under-overload] After the first refusal the queue is kept short, until nothing was refused for `CALM_MS`. So the
+//   queue is gone soon after the overload.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Clock } from '../../ports/ports.ts'
+import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { Fifo } from '../../scheduling/fifo.ts'
-import { Patience } from './patience.ts'
 
 /** About 4,000 small calls, by `weightOfCall`. That keeps hosts busy across an ocean, and is read in a tenth of a second. */
 const WINDOW_BYTES = 8 * 1024 * 1024
-/** A call counts during the period in which it left, and the next one. */
+/** A call takes room in the window during the period in which it was sent, and during the next period. */
 const PERIOD_MS = 500
 
-/** Sends a call. `ended` must be called once, when it is over. */
+/** Sends a call. `ended` must be called once, when the call is over. */
 export type Leave = (ended: () => void) => void
+
+type Limits = { readonly signal: AbortSignal | undefined; readonly timeoutMs: number }
 
 interface Waiting {
   readonly since: number
   readonly weight: number
-  /** Undefined once it has left. */
+  /** Undefined once the call is sent. */
   leave: Leave | undefined
 }
 
+/** The waiting calls to one actor. */
 interface Line {
   readonly actor: ActorKey
   readonly calls: Fifo<Waiting>
-  /** When it last had a turn, or began. */
+  /** When the line last had a turn, or got its first call. */
   since: number
 }
 
@@ -40,7 +47,7 @@ export class CallWindow {
   readonly #patience = new Patience()
   readonly #lines = new Map<ActorKey, Line>()
   readonly #turns = new Fifo<Line>()
-  /** The weights of the unanswered calls that left in the current period, and in the one before. */
+  /** The weights of the unanswered calls that were sent in the current period, and in the period before. */
   #current = { since: Number.NEGATIVE_INFINITY, bytes: 0 }
   #before = { bytes: 0 }
   #timer: { cancel(): void } | undefined
@@ -56,7 +63,7 @@ export class CallWindow {
     return this.#size
   }
 
-  /** [window-sheds-load], for a call that has `leftMs`. */
+  /** Whether a new call, which has `leftMs`, would wait too long [window-sheds-load]. */
   refuses(actor: ActorKey, leftMs: number): boolean {
     const since = this.#lines.get(actor)?.calls.first?.since ?? this.#turns.first?.since
     if (since === undefined) return false
@@ -64,7 +71,7 @@ export class CallWindow {
     return this.#patience.isOver(now - since, leftMs, now)
   }
 
-  /** Calls `leave` at once if there is room. Otherwise returns a function that calls it before its turn. */
+  /** Calls `leave` at once if there is room. Otherwise queues the call, and returns a function that lets it leave out of turn. */
   enter(actor: ActorKey, weight: number, leave: Leave): (() => void) | undefined {
     if (this.#turns.size === 0 && this.#hasRoom()) return void leave(this.#count(weight))
     const call: Waiting = { since: this.#clock.now(), weight, leave }
@@ -76,7 +83,23 @@ export class CallWindow {
     line.calls.push(call)
     this.#size++
     this.#admit()
-    return call.leave && (() => this.#let(call))
+    return call.leave && (() => this.#release(call))
+  }
+
+  /** Like `enter`. A waiting call that is aborted, or runs out of time, leaves out of turn, and then fails as usual. */
+  enterWithin(actor: ActorKey, weight: number, leave: Leave, { signal, timeoutMs }: Limits): void {
+    let stopWatching: (() => void) | undefined
+    const leaveNow = this.enter(actor, weight, (ended) => {
+      stopWatching?.()
+      leave(ended)
+    })
+    if (leaveNow === undefined) return
+    const timer = timeoutMs < NO_LIMIT_MS ? this.#clock.setTimer(timeoutMs, leaveNow) : undefined
+    signal?.addEventListener('abort', leaveNow)
+    stopWatching = () => {
+      timer?.cancel()
+      signal?.removeEventListener('abort', leaveNow)
+    }
   }
 
   /** Lets all calls leave now. */
@@ -84,7 +107,7 @@ export class CallWindow {
     this.#admit(true)
   }
 
-  /** [bounded-calls-in-flight] */
+  /** Also begins the next period when that is due, by which old calls stop counting [bounded-calls-in-flight]. */
   #hasRoom(): boolean {
     const now = this.#clock.now()
     const { since } = this.#current
@@ -95,16 +118,18 @@ export class CallWindow {
     return this.#current.bytes + this.#before.bytes < WINDOW_BYTES
   }
 
+  /** Takes room for a call, and returns the function that gives the room back. */
   #count(weight: number): () => void {
     const period = this.#current
     period.bytes += weight
     return () => {
       period.bytes -= weight
+      invariant(period.bytes >= 0, 'a call gives its room in the window back once')
       if (this.#turns.size > 0) this.#admit()
     }
   }
 
-  #let(call: Waiting): void {
+  #release(call: Waiting): void {
     const { leave } = call
     if (leave === undefined) return
     call.leave = undefined
@@ -113,15 +138,15 @@ export class CallWindow {
   }
 
   #admit(all = false): void {
-    if (this.#isAdmitting) return // a host in this peer may answer while a call leaves
+    if (this.#isAdmitting) return // A host in this peer may answer during `#release`, which would enter this loop again.
     this.#isAdmitting = true
     while (this.#turns.size > 0 && (all || this.#hasRoom())) {
-      const line = this.#turns.shift()! // [window-keeps-order]
-      const call = line.calls.shift()!
+      const line = must(this.#turns.shift(), 'the next line') // [window-keeps-order]
+      const call = must(line.calls.shift(), 'a call in a line that has a turn')
       line.since = this.#clock.now()
       if (line.calls.size > 0) this.#turns.push(line)
       else this.#lines.delete(line.actor)
-      this.#let(call)
+      this.#release(call)
     }
     this.#isAdmitting = false
     if (this.#turns.size > 0)
@@ -135,5 +160,29 @@ export class CallWindow {
   #periodOver(): void {
     this.#timer = undefined
     this.#admit()
+  }
+}
+
+/** The shares of its time that a call may have to wait: 6 s [admit-whole-burst] and 1 s [short-queue-under-overload] of 30 s. */
+const BURST_SHARE = 1 / 5
+const OVERLOAD_SHARE = 1 / 30
+/** No call is refused for a shorter wait, which a garbage collection can cause. */
+const LEAST_WAIT_MS = 1000
+/** An overload is over when nothing was refused for this long. */
+const CALM_MS = 10_000
+
+/**
+ * Decides when a queue is too long. A queue absorbs a burst, but under lasting overload it only makes every call late, until all
+ * calls run for callers that have given up. So the measure is how long calls wait, as in CoDel (RFC 8289), and not their number.
+ */
+export class Patience {
+  #refusedAt = Number.NEGATIVE_INFINITY
+
+  /** Whether to refuse a call that has `leftMs`, if the first in the queue has waited for `waitedMs`. */
+  isOver(waitedMs: number, leftMs: number, now: number): boolean {
+    const share = now - this.#refusedAt < CALM_MS ? OVERLOAD_SHARE : BURST_SHARE
+    if (waitedMs <= Math.max(LEAST_WAIT_MS, leftMs * share)) return false
+    this.#refusedAt = now
+    return true
   }
 }

@@ -1,7 +1,7 @@
 // The parts of a kernel that its modules use. Unlike a `Hosting`, they last through all boots of the peer.
 
 import type { LogStore } from '../../../checkpoint/store/port.ts'
-import type { CallServices } from '../call/call-services.ts'
+import type { CallServices } from '../call/call-init.ts'
 import type { Client } from '../call/client.ts'
 import type { Inventories } from '../storage/inventory/inventories.ts'
 import type { Hosting, PeerParts } from './hosting.ts'

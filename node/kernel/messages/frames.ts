@@ -1,7 +1,7 @@
-// The messages that peers exchange about calls. Decoding never throws, and returns undefined for any other frame.
+// The messages that peers exchange about calls. `readFrame` never throws, and returns undefined for a malformed frame.
 
+import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import {
-  type CallId,
   type CallLowWaterMarks,
   type FirstSend,
   firstSend,
@@ -29,7 +29,6 @@ import {
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import type { Executed } from '../../api/errors.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
-import { type AwaitedRun, type Edge, MAX_LINKS, type ProbeFrame, type RefuseFrame } from './cycle-frames.ts'
 import { type ErrorFrame, MAX_CAUSES, toFrame } from './remote-error.ts'
 import { type Attempt, attempt, type Report, report } from './transaction-frames.ts'
 
@@ -43,27 +42,27 @@ export interface CallFrame {
   readonly actor: ActorKey
   /** The epoch of the actor's shard, according to the caller's registry. */
   readonly epoch: number
-  /** The only incarnation that may get it. Missing: whichever actor has the name. */
+  /** The only incarnation that may get the call. If missing, the call goes to whichever actor has the name. */
   readonly incarnation?: number | undefined
-  /** The hash of its `keyOwner`, if it has no key, whose name would begin with that. */
+  /** The hash of the call's `keyOwner`. Missing if the call has a `key`, because the key's name begins with that hash. */
   readonly owner?: string | undefined
-  /** It neither creates its actor, nor goes to a stand-in. */
+  /** The call neither creates its actor, nor goes to a stand-in. */
   readonly mustExist?: true | undefined
-  /** A send of the app. Nobody reads its result, so the host neither keeps nor returns that. */
+  /** A send of the app. Nobody reads its result, so the host neither keeps nor returns the result. */
   readonly dropsResult?: true | undefined
   readonly method: string
   readonly args: Uint8Array
-  /** For a send or an alarm with arguments: the version of the class for which `args` and `init` are meant [work-knows-its-version]. */
+  /** For a send or an alarm with arguments: the class version that `args` and `init` are for [work-knows-its-version]. */
   readonly version?: number | undefined
   /** The method is a system call (system-calls.ts), which no app can name. */
   readonly system?: true | undefined
-  /** How durable the call's change, or the state that it saw, must be before the answer, if that is more than the type asks for. */
+  /** How durable the call's change, or the state that it saw, must be before the answer, if the type asks for less. */
   readonly durability?: 'synced' | undefined
   /** Calls with the same key are repeats of each other (keyed-calls.ts). */
   readonly key?: CallKey | undefined
-  /** It stems from a step, so it is finished once it has called others [step-calls-finish]. */
+  /** The call stems from a step. If it is interrupted after it has called others, its actor finishes it [step-calls-finish]. */
   readonly ofStep?: true | undefined
-  /** As in the head of that step's workflow [step-calls-outlast-restore]. */
+  /** From the head of that step's workflow, to recognise calls from before a restore [step-calls-outlast-restore]. */
   readonly restored?: Restored | undefined
   /** How many hosts or threads were lost with the call; missing if none. */
   readonly lost?: number | undefined
@@ -72,30 +71,30 @@ export interface CallFrame {
   readonly seed: Seed
   /** In the retry of a dead letter: the ID of the interrupted run, from which the IDs of its calls follow. */
   readonly resumes?: CallId | undefined
-  /** In the retry of a dead letter: the send that it was [retry-keeps-order]. */
+  /** In the retry of a dead letter: the original send [retry-keeps-order]. */
   readonly retryOf?: FirstSend | undefined
   /** The number of the caller's send that must have taken effect before this one begins [send-names-predecessor]. */
   readonly after?: number | undefined
-  /** The deletion of its sender waits for it (task-queue/last-sends.ts). */
+  /** The deletion of the sender waits for this send (task-queue/last-sends.ts). */
   readonly isLastSend?: true | undefined
-  /** It comes from the dead letter of an alarm or a workflow, so the method may be one that only the actor itself can call. */
+  /** The call retries the dead letter of an alarm or a workflow, so the method may be one that only the actor itself can call. */
   readonly alarm?: true | undefined
   /**
    * The encoded arguments of the constructor, in case the actor does not exist. Missing if there are none. Empty if they are
    * large, and the caller sends them only on request.
    */
   readonly init?: Uint8Array | undefined
-  /** If its caller is an actor: how many ended senders its peer has heard of ([ended-sender-stays-refused]). */
+  /** If the caller is an actor: how many ended senders the caller's peer has heard of [ended-sender-stays-refused]. */
   readonly asOf?: number | undefined
   /** The trace to which the call belongs, if its caller's app makes traces. */
   readonly trace?: TraceHeaders | undefined
-  /** The attempt at a transaction to which it belongs. */
+  /** The attempt at a transaction to which the call belongs. */
   readonly transaction?: Attempt | undefined
-  /** Never sent: for a stand-in, the token of its actor's absence. */
+  /** Never sent. A host sets it for a stand-in: the token that names the record by which the actor is absent. */
   readonly absence?: string | undefined
   /** How long the caller will still wait, unless it hears `running` (call/long-calls.ts). */
   readonly leftMs: number
-  /** A caller has set a time-out for it, or for a call above it. So a computation must end when `leftMs` is over, unless a `poll` renews that. */
+  /** This call or one above it has an explicit `timeoutMs`. So even a computation ends after `leftMs`, unless a `poll` comes. */
   readonly isTimed?: true | undefined
 }
 
@@ -112,7 +111,7 @@ export type Answer =
       readonly report?: Report
     }
   /**
-   * `isRefusal`: the call was not executed here, and no copy of this attempt will be. `isInterrupted`: it may be half
+   * `isRefusal`: the call was not executed here, and no copy of this attempt will be. `isInterrupted`: the call may be half
    * done, so its retry has to make the same calls (call/repeat-rules.ts). `isPostponed`: a send or an alarm comes again
    * later, and uses up no attempt [suspicion-only-delays], [outage-uses-no-attempt].
    */
@@ -148,7 +147,7 @@ export interface AnswerFrame {
   readonly answer: Answer
 }
 
-/** The caller gives up one attempt. If another attempt waits for the call, it continues. Never answered. */
+/** The caller gives up one attempt. The call continues if another attempt waits for it. Never answered. */
 export interface CancelFrame {
   readonly kind: 'cancel'
   readonly token: string
@@ -156,17 +155,75 @@ export interface CancelFrame {
   readonly actor: ActorKey
 }
 
-/** Asks whether an attempt is still `running`. If so, its caller waits for `leftMs`. If not, there is no answer. */
+/** Asks whether an attempt is still `running`. If so, the lease is renewed for `leftMs`. If not, there is no answer. */
 export interface PollFrame extends Omit<CancelFrame, 'kind'> {
   readonly kind: 'poll'
   readonly leftMs: number
 }
 
+// The search for actors that wait for each other, which call/cycles.ts explains.
+
+/** An unanswered call, as its caller knows it. */
+export interface Awaited {
+  readonly actor: ActorKey
+  /** The boot to which the call was sent. */
+  readonly at: BootId
+  readonly id: CallId
+  /** Token of the latest attempt. */
+  readonly token: string
+}
+
+/** An unanswered call, and the run that waits for it. */
+export interface Edge extends Awaited {
+  readonly from: ActorKey
+  /** The `Waits.mark` of the waiting run. */
+  readonly by: string
+}
+
+/** The run for which a call waits at its host: its own run, or one that has to end first. */
+export interface AwaitedRun extends Edge {
+  /** The `Waits.mark` of that run. */
+  readonly run: string
+  /** The call has not begun. */
+  readonly isQueued: boolean
+  /** The call has not begun because its actor is still starting. */
+  readonly isStart: boolean
+  /** The call belongs to a transaction, which can free its locks and try again. */
+  readonly isTransaction: boolean
+}
+
+export interface ProbeFrame {
+  readonly kind: 'probe'
+  readonly token: string
+  readonly todo: readonly Edge[]
+  readonly seen: readonly AwaitedRun[]
+  /** Where the second walk begins [confirm-cycle-twice]. */
+  readonly start: readonly Edge[]
+  /** What the first walk has found. Empty during the first walk. */
+  readonly found: string
+}
+
+/** Asks a host to refuse a call, if the call still waits for `run` [one-deadlock-victim]. */
+export interface RefuseFrame {
+  readonly kind: 'refuse'
+  readonly token: string
+  readonly actor: ActorKey
+  readonly id: CallId
+  readonly run: string
+  /** The actors that wait for each other. */
+  readonly cycle: readonly ActorKey[]
+  /** All calls belong to one attempt at a transaction, so the next attempt would get stuck in the same way. */
+  readonly isOwn?: true | undefined
+}
+
+/** The most edges in a probe, which must fit into a frame. The calls of a larger deadlock simply run out of time. */
+export const MAX_LINKS = 1000
+
 export type Frame = CallFrame | CancelFrame | PollFrame | AnswerFrame | ProbeFrame | RefuseFrame
 
 export const CALL_SERVICE = 'call'
 
-/** As much as HTTP servers accept. */
+/** The limit for a trace header: as much as HTTP servers accept. */
 export const MAX_HEADER = 8192
 
 const name = text()
@@ -258,17 +315,13 @@ export const readFrame = (body: unknown): Frame | undefined => tryRead(frame, bo
 
 export const MOVED: Answer = { kind: 'retry', why: 'it is moving to another host' }
 
-/** The answer for an error. */
 export const errorAnswer = (error: unknown): Answer => ({ kind: 'error', error: toFrame(error) })
 
-/** The same for a call that has not begun here, and never will. */
+/** The error answer for a call that has not begun here, and never will. */
 export const refusal = (error: unknown): Answer => ({ ...errorAnswer(error), isRefusal: true }) as Answer
 
 export type Reply = (answer: Answer) => void
 
-/**
- * The ID of one attempt of a call. Unrecorded answers go by it
- * [send-retry-keeps-number].
- */
+/** The ID under which a host caches an unrecorded answer. Each retry of a send has its own, or it would get the old error. */
 export const attemptOf = ({ id, failures = 0 }: Pick<CallFrame, 'id' | 'failures'>): CallId =>
   failures === 0 ? id : { ...id, path: `${id.path}#${failures}` }

@@ -1,4 +1,4 @@
-// A request to the owner of a shard, which alone knows its actors. It is refused unless the peer owns the shard in that epoch.
+// Asks whether an actor exists. Only the owner of its shard knows, so any peer that does not own the shard in `epoch` refuses.
 
 import { absence, type Tags } from '../../../checkpoint/records/records.ts'
 import { count, flag, nullable, object, optional } from '../../../checkpoint/shapes.ts'
@@ -15,7 +15,7 @@ export interface Member extends Pick<Tags, 'absence' | 'endedAt' | 'isHalted'> {
   readonly incarnation: number
 }
 
-/** What the name's newest record said at some moment after the request was made. Null: it had none. */
+/** What the name's newest record said at some moment after the request was made. Null if the name had no record. */
 export const MEMBER = requestType(
   'member',
   object<Name>({ actor: singleActor, epoch: count }),

@@ -9,9 +9,9 @@ import { type CallFrame, type Frame, readFrame } from './frames.ts'
 
 const CALL = 1
 const RESULT = 2
-/** A call whose earlier host was lost. Thousands of them can come at once. */
+/** A call with `lost`. It is packed too, because thousands can come at once after the loss of a host. */
 const CALL_AGAIN = 3
-/** A send that follows another one. */
+/** A send with `after`, which names the send before it. */
 const CALL_AFTER = 4
 /** A call with an idempotency key or a session, as all calls of a gateway's clients are. */
 const CALL_KEYED = 5
@@ -21,10 +21,10 @@ const DROPS_RESULT = 1
 const IS_TIMED = 2
 const HAS_RANGE = 4
 
-/** Reads a frame as it arrived, packed or not. Undefined if no peer sends such a frame. */
+/** Reads a frame as it arrived, packed or not. Undefined if the frame is malformed. */
 export const readBody = (body: unknown): Frame | undefined => (isBytes(body) ? unpack(body) : readFrame(body))
 
-/** Undefined if the frame is not one of the usual ones. */
+/** Undefined if the frame has no packed form. */
 export function pack(body: unknown): Uint8Array | undefined {
   const frame = body as Frame
   if (frame.kind === 'call') {
@@ -45,13 +45,14 @@ export function pack(body: unknown): Uint8Array | undefined {
       frame.version === undefined ? 0 : frame.version + 1,
     ]
     if (lowWaterMarks.confirmed) counts.push(...lowWaterMarks.confirmed)
+    const extra = lost ?? after
     if (key !== undefined) {
-      if ((lost ?? after) !== undefined) return undefined
+      if (extra !== undefined) return undefined
       counts.push(key.n, key.floor, Number(key.isSession))
       return packFields(CALL_KEYED, [...texts, key.name, key.digest], counts, args)
     }
     const kind = lost !== undefined ? CALL_AGAIN : after !== undefined ? CALL_AFTER : CALL
-    if (kind !== CALL) counts.push(lost ?? after!)
+    if (extra !== undefined) counts.push(extra)
     return packFields(kind, texts, counts, args)
   }
   if (frame.kind !== 'answer' || frame.answer.kind !== 'result') return undefined
@@ -59,41 +60,14 @@ export function pack(body: unknown): Uint8Array | undefined {
   return costMs || report || isComputed ? undefined : packFields(RESULT, [frame.token], [], result)
 }
 
-const isUsual = ({
-  id,
-  chain,
-  system,
-  durability,
-  trace,
-  failures,
-  seed,
-  alarm,
-  init,
-  incarnation,
-  resumes,
-  retryOf,
-  mustExist,
-  owner,
-  isLastSend,
-  transaction,
-}: CallFrame): boolean =>
-  id.path === '' &&
-  chain.length === 0 &&
-  !mustExist &&
-  !owner &&
-  !isLastSend &&
-  !retryOf &&
-  !transaction &&
-  (system ??
-    durability ??
-    trace ??
-    failures ??
-    seed.throws ??
-    seed.key ??
-    alarm ??
-    init ??
-    incarnation ??
-    resumes) === undefined
+/** Whether the call has only fields for which the packed form has room. */
+function isUsual(call: CallFrame): boolean {
+  if (call.id.path !== '' || call.chain.length > 0 || call.transaction) return false
+  if (call.mustExist || call.owner || call.isLastSend || call.retryOf) return false
+  const { system, durability, trace, failures, seed, alarm, init, incarnation, resumes } = call
+  if ((system ?? durability ?? trace ?? failures ?? alarm ?? init) !== undefined) return false
+  return (seed.throws ?? seed.key ?? incarnation ?? resumes) === undefined
+}
 
 function unpack(bytes: Uint8Array): Frame | undefined {
   const reader = new FieldReader(bytes)

@@ -55,14 +55,14 @@ export interface ErrorFrame {
   /** The error's own properties, encoded. */
   readonly data: Uint8Array
   readonly executed: Executed | undefined
-  /** The actor that the error is about, if it is not the one that answers. */
+  /** The actor that the error is about, if that is not the actor that answers. */
   readonly actor?: string | undefined
   readonly cause?: ErrorFrame | undefined
   /** The inner errors of an AggregateError. */
   readonly errors?: readonly ErrorFrame[] | undefined
   /** The method threw a value that is no Error. It is in the data, as `thrown`. */
   readonly isValue?: true | undefined
-  /** Only a PublicError has one. Its name would not do: any library may have a class of that name. */
+  /** Marks a PublicError. `name` could not do that, because any library may have a class of that name. */
   readonly status?: number | undefined
 }
 
@@ -70,24 +70,24 @@ export interface ErrorFrame {
 export const MAX_CAUSES = 16
 const MAX_ERRORS = 100
 
-/** Text for a sentence. */
+/** The name and message of whatever was thrown, for use in another message. */
 export const textOf = (thrown: unknown): string =>
   isError(thrown) ? `${nameOf(thrown)}: ${textIn(thrown, 'message')}` : describe(thrown)
 
 /** Never throws, whatever was thrown. */
 export const toFrame = (thrown: unknown): ErrorFrame => new Framing().frame(thrown, 0)
 
-/** An error for this peer's log, which contains only texts. */
+/** An error with only the texts of the frame, for this peer's log. */
 export const plainError = ({ name, message, stack, cause }: ErrorFrame): Error =>
   Object.assign(new Error(message, cause && { cause: plainError(cause) }), { name, stack })
 
 /** Frames one error with all its causes and inner errors, which share one size limit. */
 class Framing {
   readonly #copies = new PlainCopies()
-  #left = MAX_ERRORS
+  #errorsLeft = MAX_ERRORS
 
   frame(thrown: unknown, depth: number): ErrorFrame {
-    this.#left--
+    this.#errorsLeft--
     const read = (): ErrorFrame => (isError(thrown) ? this.#error(thrown, depth) : this.#value(thrown))
     return attempt(read, undefined) ?? this.#value('something unreadable')
   }
@@ -96,14 +96,14 @@ class Framing {
     const isMesh = thrown instanceof MeshError
     const isPublic = thrown instanceof PublicError
     const code = property(thrown, 'code')
-    // Callers react to a code of the mesh by what it says about the actor that they called, so a method must not fake one.
+    // Callers take a code of the mesh, such as CALL_TIMEOUT, as news about their own call. So a method's error cannot have one.
     const isKnown = typeof code === 'string' && ((isMesh && !isPublic) || !isReserved(code))
     const about = {
       message: this.#copies.text(textIn(thrown, 'message')),
       code: isKnown ? code : undefined,
       ...(isMesh && { actor: thrown.actor }),
       ...(isPublic && isErrorStatus(thrown.status) && { status: thrown.status }),
-      ...this.#behind(thrown, depth),
+      ...this.#causesOf(thrown, depth),
     }
     if (thrown instanceof ActorError) {
       const { name, remoteStack, data } = thrown
@@ -139,12 +139,15 @@ class Framing {
     }
   }
 
-  #behind(error: Error, depth: number): Pick<ErrorFrame, 'cause' | 'errors'> {
+  #causesOf(error: Error, depth: number): Pick<ErrorFrame, 'cause' | 'errors'> {
     const next = (thrown: unknown): ErrorFrame => this.frame(thrown, depth + 1)
-    if (depth >= MAX_CAUSES || this.#left <= 0) return {}
+    if (depth >= MAX_CAUSES || this.#errorsLeft <= 0) return {}
     const cause = property(error, 'cause')
     const all = property(error, 'errors')
-    const errors = attempt(() => (Array.isArray(all) ? (all as unknown[]).slice(0, this.#left) : []), [])
+    const errors = attempt(
+      () => (Array.isArray(all) ? (all as unknown[]).slice(0, this.#errorsLeft) : []),
+      [],
+    )
     return {
       ...(cause !== undefined && { cause: next(cause) }),
       ...(errors.length > 0 && { errors: errors.map(next) }),
@@ -152,7 +155,7 @@ class Framing {
   }
 }
 
-/** These have fields of their own. */
+/** Properties that have fields of their own in an `ErrorFrame`, and so are left out of `data`. */
 const HIDDEN: ReadonlySet<string> = new Set(['name', 'message', 'stack', 'cause'])
 const HIDDEN_OF_MESH: ReadonlySet<string> = new Set(['executed', 'actor'])
 /** The hidden properties of a SuppressedError. */
@@ -171,10 +174,10 @@ type Rebuild = (frame: ErrorFrame, data: Readonly<Record<string, unknown>>) => M
 const because = (frame: ErrorFrame): { readonly executed?: Executed } =>
   frame.executed === undefined ? {} : { executed: frame.executed }
 
-/** Leaves objects out: converting one from another peer could throw, or make a text of any length. */
+/** Leaves objects out: `String` or `Number` of another peer's object could throw, or make a text of any length. */
 const simple = (value: unknown): unknown => (typeof value === 'object' ? undefined : value)
 
-/** A Map, because the codes come from other peers. */
+/** A Map, because the codes come from other peers, and an object would also find "constructor". */
 const CATALOGUE: ReadonlyMap<string | undefined, Rebuild> = new Map<string, Rebuild>(
   Object.entries({
     ACTOR_DIED: (frame) => new ActorDiedError(frame.message, because(frame)),
@@ -218,24 +221,24 @@ const CATALOGUE: ReadonlyMap<string | undefined, Rebuild> = new Map<string, Rebu
   }),
 )
 
-/** Apps have seats and names that are taken, too, and no part of the mesh reacts to that code. */
+/** Whether only the mesh may use the code. Apps may use TAKEN for their own purposes, because the mesh never reacts to it. */
 const isReserved = (code: string): boolean => CATALOGUE.has(code) && code !== 'TAKEN'
 
 /** `makeRef` makes references in the error's data usable. */
 export function fromFrame(frame: ErrorFrame, makeRef: MakeRef): MeshError {
-  const error = alone(frame, makeRef)
+  const error = withoutCauses(frame, makeRef)
   const { actor, cause, errors } = frame
   if (actor !== undefined) error.actor = actor
-  const behind = (of: ErrorFrame): unknown =>
+  const inner = (of: ErrorFrame): unknown =>
     of.isValue === true ? dataOf(of, makeRef)['thrown'] : fromFrame(of, makeRef)
   const hide = (key: string, value: unknown): unknown =>
     Object.defineProperty(error, key, { value, configurable: true, writable: true }) // as in every Error
-  if (cause !== undefined) hide('cause', behind(cause))
-  if (errors !== undefined) hide('errors', errors.map(behind))
+  if (cause !== undefined) hide('cause', inner(cause))
+  if (errors !== undefined) hide('errors', errors.map(inner))
   return error
 }
 
-function alone(frame: ErrorFrame, makeRef: MakeRef): MeshError {
+function withoutCauses(frame: ErrorFrame, makeRef: MakeRef): MeshError {
   const data = dataOf(frame, makeRef)
   const { code = 'ACTOR_ERROR', message, status, stack } = frame
   if (isErrorStatus(status))
@@ -243,9 +246,27 @@ function alone(frame: ErrorFrame, makeRef: MakeRef): MeshError {
   if (frame.kind === 'user') return new ActorError({ ...frame, data })
   const rebuild = CATALOGUE.get(frame.code)
   const error = rebuild?.(frame, data) ?? new MeshError(frame.code ?? 'UNKNOWN', frame.message)
-  return Object.assign(error, because(frame)) // a refusal may know less than its class says
+  return Object.assign(error, because(frame)) // The frame's `executed` overrides the default of the class.
 }
 
 /** If the data is unreadable, the error still has its message. */
 const dataOf = ({ data }: ErrorFrame, makeRef: MakeRef): Readonly<Record<string, unknown>> =>
   attempt(() => Object(decodeUser(data, makeRef)) as Readonly<Record<string, unknown>>, {})
+
+const USUAL = 'ACTOR_ERROR'
+/** Codes and class names of an app are short words. Anything else may be data. */
+const WORD = /^[\w.:$-]{1,60}$/
+
+/** What an error is called in measurements: its code, or else its class. Never its message, which can contain anything. */
+const typeOf = (code: string | undefined, name: string): string => {
+  const type = code === undefined || code === USUAL ? name : code
+  return type === 'Error' || !WORD.test(type) ? USUAL : type
+}
+
+export const typeOfFrame = ({ code, name }: ErrorFrame): string => typeOf(code, name)
+
+/** Like `typeOfFrame`, for an error as its caller gets it. */
+export const typeOfError = (error: unknown): string =>
+  error instanceof MeshError
+    ? typeOf(error.code, error instanceof ActorError ? error.className : USUAL)
+    : 'INTERNAL'

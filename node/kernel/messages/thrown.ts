@@ -6,9 +6,9 @@ import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import { isPlain } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 
-/** Length of an error's text, which is for people. */
+/** The limit for a message or a stack, in characters. */
 const MAX_TEXT = 64 * 1024
-/** Size of one error with everything in it, in characters and bytes. Each value counts as some of them. */
+/** The limit for one error with everything in it, in characters and bytes. Each object or item counts as `VALUE_SIZE`. */
 const MAX_SIZE = 256 * 1024
 const VALUE_SIZE = 16
 const MAX_DEPTH = 32
@@ -24,14 +24,14 @@ export function attempt<T>(read: () => T, otherwise: T): T {
 
 export const isError = (value: unknown): value is Error => attempt(() => isAnyError(value), false)
 
-/** `instanceof`, for any value. */
+/** An `instanceof` that does not throw, even for a revoked proxy. */
 export const isA = <T extends object>(value: unknown, type: abstract new (...args: never) => T): value is T =>
   attempt(() => value instanceof type, false)
 
 export const property = (value: object, key: string): unknown =>
   attempt(() => (value as Readonly<Record<string, unknown>>)[key], undefined)
 
-/** A property that should be a text. */
+/** Reads a property that should be a text. Any other value is described. */
 export const textIn = (value: object, key: string): string => {
   const text = attempt(() => (value as Readonly<Record<string, unknown>>)[key] ?? '', UNREADABLE)
   return clip(typeof text === 'string' ? text : describe(text))
@@ -58,17 +58,17 @@ export function nameOf(error: Error): string {
 
 /** Copies the properties of one error, up to the size limit. A value that cannot be sent is replaced by a text. */
 export class PlainCopies {
-  #left = MAX_SIZE
-  /** The containers around the current value. */
+  #sizeLeft = MAX_SIZE
+  /** The containers around the current value, to notice a value that contains itself. */
   readonly #above = new Set<unknown>()
 
   text(text: string): string {
-    const kept = text.length > this.#left ? `${text.slice(0, this.#left)}…` : text
-    this.#left -= kept.length
+    const kept = text.length > this.#sizeLeft ? `${text.slice(0, this.#sizeLeft)}…` : text
+    this.#sizeLeft -= kept.length
     return kept
   }
 
-  /** Returns the encoded properties. Each is copied separately, so that one that cannot be sent does not affect the others. */
+  /** Returns the encoded properties. Each is copied separately, so that a property that cannot be sent costs no other. */
   properties(of: object, keys: readonly string[]): Uint8Array {
     const kept: [string, unknown][] = []
     for (const key of keys) {
@@ -122,8 +122,8 @@ export class PlainCopies {
   }
 
   #take(size: number): boolean {
-    if (size > this.#left) return false
-    this.#left -= size
+    if (size > this.#sizeLeft) return false
+    this.#sizeLeft -= size
     return true
   }
 

@@ -17,20 +17,20 @@ import { requestType } from '../../driver/mesh-handle.ts'
 
 /** One attempt at a transaction, as its calls carry it. */
 export interface Attempt {
-  /** The boot of its coordinator, and its number there. No other attempt has both. */
+  /** The boot of the coordinator, and the attempt's number there. Together they identify the attempt. */
   readonly by: BootId
   readonly n: number
-  /** When the transaction began, in wall-clock milliseconds, and the number of its first attempt. They give its priority. */
+  /** When the transaction began, in wall-clock milliseconds, and the number of its first attempt. The older wins a lock. */
   readonly since: number
   readonly first: number
-  /** The actor whose method is the transaction. Missing if it is a function of the app. */
+  /** The actor whose method is the transaction. Missing if the transaction is a function of the app. */
   readonly root?: ActorKey | undefined
   /** The name of that method, for diagnostics. */
   readonly method?: string | undefined
   readonly isReadOnly?: true | undefined
-  /** The call asks for its first lock, so giving up would end no deadlock. */
+  /** The call asks for the attempt's first lock, so aborting the attempt would end no deadlock. */
   readonly holdsNothing?: true | undefined
-  /** The actors that it has changed so far, as far as the caller knows. */
+  /** The actors that the attempt has changed so far, as far as the caller knows. */
   readonly writers: readonly ActorKey[]
 }
 
@@ -43,19 +43,19 @@ export const compareAges = (a: Attempt, b: Attempt): number =>
 /** An actor that has answered a call of the attempt. */
 export interface Participant {
   readonly actor: ActorKey
-  /** `absent`: it does not exist, so there is nothing to lock. `provisional`: it is locked, and did not exist before. */
+  /** `absent`: the actor does not exist, so nothing is locked. `provisional`: it is locked, and did not exist before. */
   readonly found: 'present' | 'provisional' | 'absent'
-  /** Names the lock, or the record that says that it is absent. If it changes, the attempt has seen two states. */
+  /** Names the lock, or the record by which the actor is absent. If it changes, the attempt has seen two states. */
   readonly token: string
-  /** The number of calls that have changed it. */
+  /** How many calls of the attempt have changed the actor. */
   readonly writes: number
-  /** They have added or removed keys of a claim (activation/guards.ts). */
+  /** Those calls have added or removed keys of a claim (activation/guards.ts). */
   readonly changesKeys?: true | undefined
 }
 
 /**
- * Why an attempt cannot commit. `phantom`: a row has moved in a range that it has read. After that and after a `conflict`,
- * another one follows; after `expired`, one may.
+ * Why an attempt cannot commit. `wounded`: an older transaction needs one of its locks. `conflict`: it has lost a lock, or given
+ * way. `phantom`: a row has moved in a range that it has read. These three lead to another attempt, and `expired` may.
  */
 export type Setback = 'wounded' | 'conflict' | 'phantom' | 'expired' | 'error'
 
@@ -64,41 +64,41 @@ export interface Report {
   readonly participants: readonly Participant[]
   /** The ranges that these calls have read (transaction/ranges.ts). */
   readonly ranges?: readonly Uint8Array[] | undefined
-  /** How long they took, without waiting for locks and hosts. */
+  /** How long these calls took, without waiting for locks and hosts. */
   readonly workMs: number
   readonly setback?: Setback | undefined
-  /** The actor for whose lock they have waited in vain. */
+  /** The actor for whose lock these calls have waited in vain. */
   readonly obstacle?: ActorKey | undefined
 }
 
 type Seen = Pick<Participant, 'token' | 'writes'>
 
-/** The argument of the system call `#step`, which waits in no mailbox. */
+/** The argument of the system call `#step`, which does not queue in the actor's mailbox. */
 export type Step = { readonly attempt: string } & (
   | { readonly kind: 'rows'; readonly table: Uint8Array }
   /** `partners`: the other participants that change keys. */
   | ({ readonly kind: 'claim'; readonly partners: readonly ActorKey[] } & Seen)
   /** `primary`: the actor whose log will have the decision. */
   | ({ readonly kind: 'prepare'; readonly primary: ActorKey } & Seen)
-  /** Asks whether the attempt's view of the actor has held until now, and unlocks it without a change. */
+  /** Asks whether the attempt's view of the actor has held until now, and unlocks the actor without a change. */
   | ({ readonly kind: 'validate' } & Seen)
-  /** Unlocks the actor, unless it is prepared. Any peer may say that, at any time. */
+  /** Unlocks the actor, unless it is prepared. Any peer may send this, at any time. */
   | { readonly kind: 'unlock' }
-  /** Only from the primary. `stamp`: that of its decision. */
+  /** Only from the primary. `stamp`: the stamp of its decision. */
   | { readonly kind: 'commit'; readonly stamp: number }
   | { readonly kind: 'abort' }
-  /** To the primary: has it committed? */
+  /** Asks the primary whether the attempt has committed. */
   | { readonly kind: 'outcome' }
 )
 
 export interface Vote {
   /** `open`: only for `outcome`, while the primary may still commit. */
   readonly is: 'yes' | 'no' | 'open'
-  /** For `outcome`, if it has committed: the stamp of the decision. */
+  /** For `outcome`, if the attempt has committed: the stamp of the decision. */
   readonly stamp?: number | undefined
   /** For `claim`: all keys that the actor will have, each after the title of its rule. */
   readonly keys?: readonly string[] | undefined
-  /** For `rows`: those that the actor has in the `table` after the attempt's changes. Missing if it keeps its stored ones. */
+  /** For `rows`: the actor's rows in the `table` after the attempt's changes. Missing if its stored rows still hold. */
   readonly rows?: Uint8Array | undefined
 }
 

@@ -26,7 +26,7 @@ import {
 import { type ActorKey, actorCaller } from '../../../mesh/ids.ts'
 import { STEP_MS } from '../../../mesh/membership/clocks.ts'
 import { hashOf } from '../call/keys.ts'
-import { postponedFor } from '../call/outage.ts'
+import { postponedFor } from '../call/retries.ts'
 import { type Answer, attemptOf } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'

@@ -2,7 +2,7 @@
 
 import { openNumberOf, type TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { Ascending, type Place } from '../call/ascending.ts'
+import { Ascending, type Place } from '../call/call-numbers.ts'
 
 /**
  * More sends and alarms than one owner has time for. If there were still more, they would only reach into the next

@@ -1,11 +1,12 @@
 // `node.transaction(work)`. The app's peer coordinates, and in the end asks the first actor that was changed to commit. That
-// is an ordinary call, which takes effect once. So if the app's process dies before it, all locks end; and after it, the
-// primary finishes alone.
+// actor is the *primary*, and the request is an ordinary call, which takes effect once. If the app's process dies before that
+// call, all locks end. If it dies afterwards, the primary finishes alone.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { erased, isErased } from '../../../checkpoint/records/erased.ts'
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { Actor } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import {
@@ -20,13 +21,13 @@ import { running } from '../../api/running-call.ts'
 import type { KeyedTransaction, TransactionOptions, TransactionWork } from '../../api/transactions.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { within } from '../../ports/timing.ts'
-import { Bypass } from '../call/bypass.ts'
-import { timeoutOf } from '../call/client.ts'
 import { hashOf, keyOf } from '../call/keys.ts'
+import { timeoutOf } from '../call/long-calls.ts'
 import { checkedOptions } from '../call/ref.ts'
 import { currentScope } from '../call/scope.ts'
 import { encodeArguments, type Target } from '../call/target.ts'
 import type { Enter } from '../call/through.ts'
+import { Bypass } from '../call/through.ts'
 import type { Attempt } from '../messages/transaction-frames.ts'
 import { BUILT_IN, COMMIT, RECEIPTS_TYPE } from '../type/reserved.ts'
 import { CONFLICT, type Failure, fatal } from './calls.ts'
@@ -35,7 +36,7 @@ import { keyReused } from './limits.ts'
 import { runWithTx, type TxParts } from './tx.ts'
 import { isWriter, Voting } from './voting.ts'
 
-/** As long as an actor remembers a key, with room for clocks that differ. */
+/** A receipt is kept as long as an actor remembers a key, with room for clocks that differ. */
 const RECEIPT_MS = (24 * 60 + 5) * 60_000
 
 const OPTIONS = {
@@ -61,10 +62,10 @@ export interface Commit {
   readonly timeoutMs: number
 }
 
-/** Resolves with undefined if the attempt has committed, and with its setback if another one may. Otherwise it rejects. */
+/** Resolves with undefined if the attempt has committed, or with its setback if another may succeed. Otherwise rejects. */
 export type Committer = (commit: Commit) => Promise<Failure | undefined>
 
-/** One run of the app's function, wherever that is. */
+/** Runs the app's function once, in this process or in an attached one. */
 export type Perform = (enter: Enter, signal: AbortSignal) => Promise<unknown>
 
 /** Throws BadInputError. */
@@ -88,8 +89,8 @@ function keyOfTransaction(options: TransactionOptions): CallKey | undefined {
 }
 
 /**
- * A function has no actor that could keep its idempotency key and deliver its sends. So one that needs either makes this
- * actor a participant. Its lock lets repeats wait for each other.
+ * A function has no actor that could keep its idempotency key and deliver its sends. So a transaction that needs either
+ * makes a `Receipt` its participant. The receipt's lock makes repeats with the same key wait for each other.
  */
 export class Receipt extends Actor<{ kept?: Kept }> {
   static readonly actorName = RECEIPTS_TYPE
@@ -101,13 +102,14 @@ export class Receipt extends Actor<{ kept?: Kept }> {
   }
 
   close(sends: readonly Send[], kept: Kept | undefined): void {
-    for (const send of sends) currentScope()!.sending((outbox) => outbox.send(...send))
+    for (const send of sends)
+      must(currentScope(), 'the scope of a method').sending((outbox) => outbox.send(...send))
     if (kept === undefined) return this.context.deleteSelf()
     this.state.kept = kept
     this.schedule.after(RECEIPT_MS, this._expire)
   }
 
-  /** [erasure-empties-receipts] */
+  /** Forgets the result, but keeps the digest, so that a repeat does not run again [erasure-empties-receipts]. */
   erase(): void {
     const { kept } = this.state
     if (kept) this.state.kept = { digest: kept.digest }
@@ -131,7 +133,7 @@ function repeated(first: Kept, key: CallKey): Outcome {
 }
 
 export class AppTransactions {
-  /** A peer that leaves waits for these. */
+  /** The running transactions, for which a peer waits before it leaves. */
   readonly open = new Set<Transaction>()
   readonly #coordinator: Coordinator
   readonly #parts: TxParts
@@ -147,7 +149,7 @@ export class AppTransactions {
     return (await this.coordinate(perform, options)) as Result
   }
 
-  /** `commit`: an attached process makes that call itself, so that it learns the outcome even if this peer dies. */
+  /** An attached process passes its own `commit`: it calls the primary itself, to learn the outcome even if this peer dies. */
   async coordinate(work: Perform, options: TransactionOptions, commit = this.commit): Promise<unknown> {
     const { mesh, clock, client } = this.#coordinator.init
     const { signal } = options
@@ -181,7 +183,7 @@ export class AppTransactions {
     this.open.add(transaction)
     try {
       const receipt = actorKey(RECEIPTS_TYPE, key?.name ?? seed.id)
-      return await this.#insist(transaction, work, receipt, key, deadline, commit)
+      return await this.#runAttempts(transaction, work, receipt, key, deadline, commit)
     } finally {
       signal?.removeEventListener('abort', cancel)
       this.open.delete(transaction)
@@ -189,7 +191,7 @@ export class AppTransactions {
     }
   }
 
-  async #insist(
+  async #runAttempts(
     transaction: Transaction,
     work: Perform,
     receipt: ActorKey,
@@ -202,11 +204,13 @@ export class AppTransactions {
       const { calls } = transaction
       const returned = calls.failure ? undefined : this.#perform(transaction, work, receipt, key)
       const outcome = returned && (await calls.outcomeOf(returned))
-      const failure = outcome ? await this.#conclude(transaction, outcome, deadline, commit) : calls.failure!
+      const failure = outcome
+        ? await this.#conclude(transaction, outcome, deadline, commit)
+        : must(calls.failure, 'the failure of an attempt without an outcome')
       calls.isCommitted = failure === undefined
       if (failure === undefined) return (outcome as Returned).value
       calls.fail(failure)
-      // The function may share variables with its next run, so its `finally` has to be over.
+      // The function may share variables with its next run, so the next attempt waits until this run's `finally` is over.
       if (returned && !transaction.verdict(failure)) await within(clock, returned, deadline - clock.now(), 0)
       const final = transaction.verdict(failure)
       if (final !== undefined) throw final.error
@@ -214,7 +218,7 @@ export class AppTransactions {
     }
   }
 
-  /** The function keeps the asynchronous context of the app, with its request and its session. */
+  /** Runs the function for one attempt. It keeps the app's asynchronous context, which may hold a web request or a session. */
   async #perform(
     transaction: Transaction,
     work: Perform,
@@ -274,7 +278,7 @@ export class AppTransactions {
     if (answer?.kind === 'result') return undefined
     const { setback = 'error', obstacle } = answer?.report ?? {}
     if (setback !== 'error') return { setback, obstacle }
-    // The primary was to be created, and its lock is lost.
+    // The attempt was to create the primary, and has lost the primary's lock. Another attempt can create it.
     if (error instanceof NotFoundError || error instanceof ActorDiedError) return CONFLICT
     throw error
   }

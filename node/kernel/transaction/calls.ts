@@ -1,12 +1,11 @@
-// The calls that one method makes in an attempt at a transaction, or the app's function. Each answer reports the actors
-// that the call has reached. They are gathered here and reported upwards, so that the coordinator knows them all in the end.
+// The calls that one method, or the app's function, makes in an attempt at a transaction. Each answer reports the actors that
+// the call has reached. These participants are gathered here and reported upwards, so that the coordinator knows all in the end.
 //
-// `checkout` calls `stock.take(item)`, which throws. It may catch that and take another item, because a method that throws
-// has changed nothing. But if `take` had already charged a fee at a third actor, that change could not be undone alone.
+// `checkout` calls `stock.take(item)`, which throws. `checkout` may catch that and take another item, because a method that
+// throws has changed nothing. But if `take` had already charged a fee at a third actor, that change could not be undone alone.
 //
 // - [no-half-call-commits] An attempt fails if a call has thrown after a change below it, or has got no answer, or is not
 //   awaited. Catching the error makes no difference.
-// - [one-view-per-actor] An attempt that has met two locks of one actor has lost the first, and with it its changes.
 
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
@@ -51,7 +50,7 @@ export const fatal = (error: unknown): Failure => ({ setback: 'error', error })
 export interface TransactionCallsInit {
   readonly steps: Steps
   readonly attempt: Attempt
-  /** The actor whose method it is, after those that wait for it. */
+  /** The actors that wait for this method, and last the method's own actor. Empty for the app's function. */
   readonly chain: readonly ActorKey[]
   readonly seed: () => Seed
   readonly waits: Waits
@@ -66,12 +65,12 @@ export class TransactionCalls implements InTransaction {
   readonly participants = new Map<ActorKey, Participant>()
   readonly ranges: Uint8Array[] = []
   readonly cancellation = new Cancellation()
-  /** Once it is set, the code has no effect any more, and nobody waits for it. */
+  /** Once the attempt has failed, its code has no effect any more, and nobody waits for that code. */
   failure: Failure | undefined
-  /** The error of a call that had changed something. It replaces the result [no-half-call-commits]. */
+  /** The error of a call that threw after a change below it. It replaces the code's result [no-half-call-commits]. */
   uncatchable: { readonly error: unknown } | undefined
   isCommitted = false
-  /** It waits for its first lock [obstacle-comes-first]. */
+  /** The attempt waits for its first lock [obstacle-comes-first]. */
   holdsNothing = false
   draft: CallState | undefined
   readonly #init: TransactionCallsInit
@@ -94,12 +93,12 @@ export class TransactionCalls implements InTransaction {
     this.#began = init.steps.clock.now()
   }
 
-  /** For how long its calls and queries have waited for locks and hosts, in milliseconds. */
+  /** For how long the code's calls and queries have waited for locks and hosts, in milliseconds. */
   get waitedMs(): number {
     return this.#waitedMs
   }
 
-  /** Gives the code that begins now its time, on the monotonic clock. Returns what its scope needs for the transaction. */
+  /** Call it when code begins to run. `deadline`: on the monotonic clock. Returns the transaction's part of its scope. */
   begin(deadline: number): Partial<CallScopeInit> {
     this.#began = this.#init.steps.clock.now()
     this.#deadline = deadline
@@ -108,7 +107,7 @@ export class TransactionCalls implements InTransaction {
     return { transaction: this, cancellation: this.cancellation, deadline, seed, waits }
   }
 
-  /** The outcome of that code, once its calls have ended. Undefined as soon as the attempt has failed. */
+  /** The outcome of the code, once its calls have ended. Undefined as soon as the attempt has failed. */
   outcomeOf<Outcome extends object>(
     returned: Outcome | Promise<Outcome>,
   ): Outcome | undefined | Promise<Outcome | undefined> {
@@ -133,7 +132,7 @@ export class TransactionCalls implements InTransaction {
     }
   }
 
-  /** Also resolves when the attempt fails. */
+  /** Resolves when `condition` holds after the end of a call, or when the attempt fails. */
   #until(condition: () => boolean): Promise<undefined> {
     return new Promise((resolve) => {
       this.#changed = () => {
@@ -159,11 +158,12 @@ export class TransactionCalls implements InTransaction {
     this.#changed?.()
   }
 
-  add(its: Participant): void {
-    const known = this.participants.get(its.actor)
-    const merged = known ? merge(known, its) : its
-    if (merged === undefined) return this.fail(CONFLICT) // [one-view-per-actor]
-    if (this.participants.set(its.actor, merged).size > MOST_ACTORS) this.fail(fatal(tooManyActors()))
+  add(reported: Participant): void {
+    const known = this.participants.get(reported.actor)
+    const merged = known ? merge(known, reported) : reported
+    // The attempt has met two locks of one actor. So it has lost the first lock, and the changes made under that lock.
+    if (merged === undefined) return this.fail(CONFLICT)
+    if (this.participants.set(reported.actor, merged).size > MOST_ACTORS) this.fail(fatal(tooManyActors()))
   }
 
   addRange(range: Uint8Array): void {
@@ -189,7 +189,7 @@ export class TransactionCalls implements InTransaction {
     this.#open.add(open)
     this.#called.add(target.key)
     this.#counts ??= new Occurrences()
-    // The arguments do not count, so that each attempt draws the same IDs.
+    // The seed does not depend on the arguments, so the called method draws the same random IDs in each attempt.
     const to = JSON.stringify([target.key, method, undefined])
     const own = seed()
     return {
@@ -206,7 +206,7 @@ export class TransactionCalls implements InTransaction {
       ended: (answer, error) => {
         const report = answer && 'report' in answer ? answer.report : undefined
         this.#waitedMs += Math.max(0, steps.clock.now() - began - (report?.workMs ?? 0) - TRAVEL_MS)
-        if (report !== undefined) this.#take(report, answer!, error)
+        if (report !== undefined) this.#take(report, answer?.kind === 'error', error)
         else this.#takeUnreported(open, answer, error)
         this.#open.delete(open)
         this.#changed?.()
@@ -235,19 +235,19 @@ export class TransactionCalls implements InTransaction {
     if (this.failure?.error) throw this.failure.error
   }
 
-  #take({ participants, ranges = [], setback, obstacle }: Report, { kind }: Answer, error: unknown): void {
+  #take({ participants, ranges = [], setback, obstacle }: Report, hasThrown: boolean, error: unknown): void {
     for (const each of participants) this.add(each)
     for (const each of ranges) this.addRange(each)
     if (setback !== undefined) this.fail({ setback, obstacle, ...(setback === 'error' && { error }) })
-    else if (kind === 'error' && participants.some(({ writes }) => writes > 0)) this.uncatchable ??= { error }
+    else if (hasThrown && participants.some(({ writes }) => writes > 0)) this.uncatchable ??= { error }
   }
 
-  /** No method has run for such an answer. Without an answer, one may have [no-half-call-commits]. */
+  /** An answer without a report means that no method has run. Without an answer, one may have [no-half-call-commits]. */
   #takeUnreported({ target: { key }, method }: Named, answer: Answer | undefined, error: unknown): void {
     const { chain, steps } = this.#init
     if (error instanceof ReentrantCallError) {
-      // Another attempt cannot help if the actor waits for this very call, or if this one holds nothing. The root is in the
-      // chain, but does not wait for its own lock.
+      // The call was refused to end a deadlock. Another attempt cannot help if the called actor waits for this very call, or if
+      // this attempt holds no lock. `chain` says nothing about a LOCK call: the root is in it, but never waits for its own lock.
       const isFinal = method === LOCK ? this.holdsNothing : chain.includes(key)
       if (!isFinal) this.fail({ setback: 'conflict', obstacle: key })
     } else if (answer !== undefined) return
@@ -273,7 +273,7 @@ export class TransactionCalls implements InTransaction {
   }
 }
 
-/** Undefined if the two do not fit together. An actor that was absent may be created by the attempt itself. */
+/** Undefined if the two reports contradict each other. An actor that was absent may be created by the attempt itself. */
 function merge(a: Participant, b: Participant): Participant | undefined {
   if ((a.found === 'absent') !== (b.found === 'absent'))
     return [a, b].find(({ found }) => found === 'provisional')

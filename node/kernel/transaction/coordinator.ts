@@ -10,21 +10,22 @@
 //                             ── commit ──────▶ applies the change, and unlocks
 //     answers its caller
 //
-// A lock is simply the actor's turn, so all that waits for a running method waits for it (activation/branch.ts). Until
-// the prepare it is only in memory, and a crash or a move ends it. That is a conflict like any other: nothing has happened,
-// and the coordinator makes another attempt. A prepared entry outlasts crashes, and ends only as the primary's log says
+// A lock is simply the actor's turn, so whatever waits for a running method waits for a lock (activation/branch.ts). Until
+// the prepare, the lock is only in memory, and a crash or a move ends it. That is a conflict like any other: nothing has
+// happened, and the coordinator makes another attempt. A prepared entry outlasts crashes, and ends only as the primary's log says
 // (activation/outcomes.ts).
 //
 // The coordinator is the peer on which the transaction's code began. It has nothing that would have to be recovered.
 //
 // - [wound-wait] A transaction waits for the locks of older ones, and aborts a younger one whose lock it needs. So none
-//   waits in a circle. It keeps its age through all attempts, so it becomes the oldest in the end.
-// - [attempt-has-new-name] Each attempt has its own number. So no answer, lock or vote of one counts for the next.
+//   waits in a circle. A transaction keeps its age through all attempts, so it becomes the oldest in the end.
+// - [attempt-has-new-name] Each attempt has its own number. So no answer, lock or vote of one attempt counts for the next.
 // - [obstacle-comes-first] A plain call cannot be aborted, so in a deadlock with one the transaction gives way. Its next
 //   attempt first waits for that actor, while it holds nothing. Otherwise a stream of such calls would starve it.
 
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorKey, nameOfActor, parseActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import { transactionEnded } from '../../api/channels.ts'
 import { NotFoundError } from '../../api/errors.ts'
@@ -40,9 +41,9 @@ import { type Failure, fatal, TransactionCalls } from './calls.ts'
 import { ATTEMPT_MS, notInTime, rangeKeptChanging, tookTooLong } from './limits.ts'
 import { Steps, type StepsInit } from './steps.ts'
 
-/** An attempt that has run out of time is repeated if it has waited for so long. Otherwise its own code is too slow. */
+/** An attempt that has run out of time is repeated if it has waited this long for others. Otherwise its code is too slow. */
 const EXCUSE_MS = ATTEMPT_MS / 5
-/** The pause after a conflict is random, up to a bound that doubles. So two that have hindered each other drift apart. */
+/** The pause after a conflict is random, up to a bound that doubles. So two rival transactions drift apart. */
 const PAUSE_FIRST_MS = 10
 const PAUSE_MOST_MS = 500
 
@@ -57,7 +58,7 @@ export interface CoordinatorInit extends StepsInit {
 export class Coordinator {
   readonly init: CoordinatorInit
   readonly steps: Steps
-  /** By the names of their present attempts. */
+  /** The transactions that this peer coordinates, by the names of their present attempts. */
   readonly running = new Map<string, Transaction>()
 
   constructor(init: CoordinatorInit) {
@@ -70,7 +71,7 @@ export class Coordinator {
     })
   }
 
-  /** For the search for deadlocks: whoever waits for a lock of that attempt waits for its open calls. */
+  /** For the search for deadlocks: whoever waits for a lock of `attempt` waits for that attempt's open calls. */
   holder(attempt: string): Holder | undefined {
     const waits = this.running.get(attempt)?.calls.waits
     return waits && { waits, isQueued: false, isStart: false, isTransaction: false }
@@ -80,19 +81,21 @@ export class Coordinator {
 export interface TransactionInit extends Pick<Attempt, 'since' | 'root' | 'method' | 'isReadOnly'> {
   readonly chain: readonly ActorKey[]
   readonly seed: () => Seed
-  /** When its caller stops waiting, on the monotonic clock. That may become later. */
+  /** When the transaction's caller stops waiting, on the monotonic clock. A function, because the deadline may move. */
   readonly deadline: () => number
 }
 
 /** One transaction at its coordinator, through all its attempts. */
 export class Transaction {
-  /** Those of the present attempt. */
+  /** The calls of the present attempt. */
   calls: TransactionCalls
-  /** The attempt needs no more locks, so older ones can wait for it. */
+  /** The attempt needs no more locks, so it is in no deadlock. An older transaction waits for it, and does not wound it. */
   isVoting = false
   readonly #coordinator: Coordinator
   readonly #init: TransactionInit
+  /** The number of the first attempt. */
   #first: number | undefined
+  /** Closes the present attempt's number in `CallNumbers`. */
   #settle: (() => void) | undefined
   #attempts = 0
   #conflicts = 0
@@ -105,7 +108,6 @@ export class Transaction {
     this.calls = this.#nextAttempt()
   }
 
-  /** [attempt-has-new-name] */
   #nextAttempt(): TransactionCalls {
     const { init, steps, running } = this.#coordinator
     const { since, root, method, isReadOnly, chain, seed } = this.#init
@@ -123,11 +125,12 @@ export class Transaction {
       ...(isReadOnly && { isReadOnly }),
     }
     const calls = new TransactionCalls({ steps, attempt, chain, seed, waits: init.waits(root ?? OF_APP) })
+    invariant(!running.has(calls.name), 'each attempt has a name of its own') // [attempt-has-new-name]
     running.set(calls.name, this)
     return calls
   }
 
-  /** The time for code that begins now. */
+  /** The deadline for code that begins now. */
   get deadline(): number {
     return Math.min(this.#init.deadline(), this.#coordinator.steps.clock.now() + ATTEMPT_MS)
   }
@@ -138,13 +141,13 @@ export class Transaction {
     return new CallScope({ ...own, ...this.calls.begin(this.deadline) }, {})
   }
 
-  /** Nobody waits for it any more. An attempt that is voting goes on. */
+  /** The caller has given up. An attempt that is voting goes on, because it may have committed already. */
   cancel(error: unknown): void {
     this.#cancelled = fatal(error)
     if (!this.isVoting) this.calls.fail(this.#cancelled)
   }
 
-  /** The failure with the error for its caller, or undefined if it is worth another attempt. */
+  /** Returns the failure whose error the caller gets, or undefined if the transaction is worth another attempt. */
   verdict(failure: Failure): Failure | undefined {
     if (failure.setback === 'error') return failure
     if (this.#cancelled) return this.#cancelled
@@ -155,11 +158,11 @@ export class Transaction {
     return isSlow ? fatal(tookTooLong()) : undefined
   }
 
-  /** Begins the next attempt, which first locks its obstacle, and then its root. Any failure is in its calls. */
+  /** Begins the next attempt, which first locks the `obstacle`, and then the root. A failure of that is in `calls.failure`. */
   async retry({ setback, obstacle }: Failure, begun?: (calls: TransactionCalls) => void): Promise<void> {
     const { clock } = this.#coordinator.steps
     this.#endAttempt()
-    // A wounded one needs no pause: it waits behind the older one.
+    // A wounded transaction needs no pause: its next attempt queues behind the older transaction's lock.
     if (setback !== 'wounded') {
       const boundMs = Math.min(PAUSE_MOST_MS, PAUSE_FIRST_MS * 2 ** this.#conflicts++)
       await sleep(clock, 1 + (hash53(this.calls.name) % boundMs))
@@ -175,7 +178,7 @@ export class Transaction {
   async #lock(actor: ActorKey, isFirst: boolean): Promise<void> {
     const { client, target } = this.#coordinator.init
     const { calls } = this
-    if (calls.failure) return // A new scope would reset the time that it has waited, which the verdict needs.
+    if (calls.failure) return // A new scope would reset `calls.waitedMs`, which `verdict` needs.
     calls.holdsNothing = isFirst
     const scope = this.scope()
     const locked = outside(() => scope.run(() => client.call(target(actor), LOCK, [], {}, 'system')))

@@ -1,4 +1,4 @@
-// The limits of a transaction, and its errors. Others wait for its locks, so it has to be short and small.
+// The limits of a transaction, and its errors. Others wait for its locks, so a transaction has to be short and small.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import {
@@ -10,19 +10,19 @@ import {
   TransactionLimitError,
 } from '../../api/errors.ts'
 
-/** For the code of one attempt. Long enough for a hundred calls in a row across a continent. */
+/** The time for the code of one attempt. Long enough for a hundred calls in a row across a continent. */
 export const ATTEMPT_MS = 5000
-/** For the votes, and the claims of unique values before them. */
+/** The time for the votes, and for the claims of unique values before them. */
 export const VOTING_MS = 5000
 /** No attempt needs a lock or a mark for longer. */
 export const LEASE_MS = ATTEMPT_MS + VOTING_MS
 /** A nested method gets this share of its caller's time. In the rest, the caller can learn where the time has gone. */
 export const NESTED_SHARE = 0.95
-/** Each call carries the names of those that were changed, so the cost grows with the square. */
+/** Each call carries the names of the actors that were changed so far, so the cost grows with the square of their number. */
 export const MOST_ACTORS = 256
-/** Each is checked against every move since its read. */
+/** At the commit, each query's range is checked against every row that has moved since the query. */
 export const MOST_QUERIES = 1000
-/** A prepared change is a part of each snapshot's tables, which are encoded in one go. */
+/** Per actor. A prepared change is a part of each snapshot's tables, whose encoding blocks the event loop. */
 export const MOST_CHANGE_BYTES = 8 * 1024 * 1024
 /** Until the commit, a change is in memory so many times: encoded, in its record, and in the next state. */
 export const HELD_PER_CHANGE = 3
@@ -66,7 +66,7 @@ export const rangeKeptChanging = (): Error =>
     { executed: 'no' },
   )
 
-/** For the code of an attempt that is over. No caller gets it. */
+/** Thrown into the code of an attempt that is over. The transaction's caller never gets this error. */
 export const aborted = (): Error =>
   new MeshError(
     'TRANSACTION_ABORTED',

@@ -2,7 +2,7 @@
 // checks instead that no row has moved in that *range* since the read. One module provides this (`Provided` in ../module.ts).
 //
 // The kernel tells the module when states change, and carries the module's data between peers. That data is always bytes, which
-// only the module can read: the ranges that were read, the moves of a change, and the rows of an actor that a transaction has changed.
+// only the module can read: the ranges that were read, the moves of a change, and the rows of a changed actor.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
@@ -14,7 +14,7 @@ export interface Ranges {
   validate(attempt: Attempt, ranges: readonly Uint8Array[], timeoutMs: number): Promise<boolean>
   /** Answers `changedRows` of a transaction at one of its actors. Undefined if the actor keeps its stored rows. May throw. */
   rowsOf(actor: ActorKey, table: Uint8Array, tentative: TentativeState): Uint8Array | undefined
-  /** The moves between two states of the actor, or undefined if there are none. An undefined state: it does not exist. */
+  /** The moves between two states of the actor, if there are any. A state is undefined if the actor does not exist. */
   movesBetween(actor: ActorKey, before: object | undefined, after: object | undefined): Uint8Array | undefined
   /** The attempt has prepared these moves. `isAborted` resolves with false if the outcome will not be known here. */
   prepared(actor: ActorKey, moves: Uint8Array, attempt: Attempt, isAborted: Promise<boolean>): void
@@ -28,8 +28,8 @@ export interface Ranges {
 export interface TentativeState {
   /** Undefined if the actor does not exist. */
   readonly state: object | undefined
-  /** The transaction has changed the actor, or a method of it is running there. */
+  /** The transaction has changed the actor, or one of the transaction's methods is running at the actor. */
   readonly isChanged: boolean
-  /** For `runAppCode`. */
+  /** Whom to blame for the app's index functions, which the module runs with `runAppCode`. */
   readonly attribution: Attribution
 }

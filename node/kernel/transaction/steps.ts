@@ -22,7 +22,7 @@ import {
 import { STEP } from '../type/reserved.ts'
 import type { Ranges } from './ranges.ts'
 
-/** For a message that only saves time, or is repeated. */
+/** The time-out of a message whose loss does no harm, because it only saves time or is repeated. */
 const NOTICE_MS = 2000
 const NO_MARKS = { own: 0, all: 0 }
 
@@ -52,7 +52,7 @@ export class Steps {
     return `${++this.#names} ${this.#init.mesh.boot}`
   }
 
-  /** For a call of the attempt. A method that runs again makes new calls, because nothing of its first run can commit. */
+  /** A new ID for a call of the attempt. A rerun needs no old IDs, because nothing of the first run can commit. */
   identityIn({ by, n }: Pick<Attempt, 'by' | 'n'>): CallIdentity {
     return { id: { caller: by, n, path: this.uniqueName() }, lowWaterMarks: () => NO_MARKS }
   }
@@ -63,7 +63,7 @@ export class Steps {
     return peerOfBoot(by) === self && by !== boot
   }
 
-  /** Rejects with the actor's objection, or like a call without an answer. */
+  /** Resolves with the actor's vote. Rejects with the actor's objection, or with the error of a call that got no answer. */
   async ask(actor: ActorKey, step: Step, timeoutMs: number): Promise<Vote> {
     const { client, target, mesh } = this.#init
     const identity = this.identityIn({ by: mesh.boot, n: 0 })
@@ -71,16 +71,16 @@ export class Steps {
     const { answer, error } = await client.system(call)
     if (answer?.kind === 'result') return vote(decode(answer.result))
     if (!(error instanceof NotFoundError || error instanceof UnknownTypeError)) throw error
-    // It has no shard, so it has neither locks nor decisions.
+    // The actor has no shard, so it has neither locks nor decisions. That is valid if the attempt has found no shard either.
     return step.kind === 'validate' && step.token === '' ? YES : NO
   }
 
-  /** If the message is lost, the actor asks. */
+  /** Best effort: an actor that gets no message asks the coordinator or the primary. */
   tell(actor: ActorKey, kind: 'unlock' | 'abort', attempt: string): void {
     this.ask(actor, { kind, attempt }, NOTICE_MS).catch(() => {})
   }
 
-  /** Asks the coordinator. True if it does not answer. */
+  /** Asks the coordinator whether the attempt still needs its locks. True if the coordinator does not answer. */
   isRunning(attempt: Attempt, wound: boolean): Promise<boolean> {
     const asked = { attempt: nameOfAttempt(attempt), wound }
     return this.#init.mesh.ask(peerOfBoot(attempt.by), IS_RUNNING, asked, NOTICE_MS).catch(() => true)

@@ -10,10 +10,9 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import type { IndexOf } from '../../api/indexes.ts'
 import type { Transaction, TransactionWork } from '../../api/transactions.ts'
-import { Bypass } from '../call/bypass.ts'
 import { madeThrough } from '../call/ref.ts'
 import { lateCall } from '../call/scope.ts'
-import { type Enter, indexThrough, kvThrough, methodsThrough, type Through } from '../call/through.ts'
+import { Bypass, type Enter, indexThrough, kvThrough, methodsThrough, type Through } from '../call/through.ts'
 
 export interface TxParts {
   readonly node: Omit<Transaction, 'signal'>
@@ -47,13 +46,13 @@ export async function runWithTx<Result>(
   return result
 }
 
-/** [only-tx-joins] */
+/** Wraps the node's operations, so that each starts in `enter`. Nothing else joins the transaction [only-tx-joins]. */
 function makeTx({ node, makeRef }: TxParts, enter: Enter, signal: AbortSignal): Transaction {
   const way: Through = {
     async request(start) {
       const result = await enter(start)
       if (typeof result !== 'object') return result
-      // Decoded once more, so that the references in the result join, too.
+      // Decoded once more, so that calls through the references in the result join the transaction too.
       return decodeUser(encodeUser(result, 'the result'), (referent) =>
         madeThrough(makeRef(referent) as AnyRef, way),
       )

@@ -1,15 +1,14 @@
 // The first phase of the commit. It runs at the primary: the actor whose record will be the decision.
 //
-// - [claim-before-prepare] Unique values are claimed before any participant prepares. A claim reads the index, and the
-//   index holds back the keys that prepared actors move [prepared-keys-hold-index].
-// - [validate-after-prepare] What was only read is validated and unlocked after all writers have prepared. From then on they
-//   answer no read. Otherwise somebody could change what the transaction has read, and then still see an old state of
+// - [validate-after-prepare] What was only read is validated and unlocked after all writers have prepared. A prepared writer
+//   answers no read. Otherwise somebody could change what the transaction has read, and then still see an old state of
 //   what it writes.
 // - [lock-orders-queries] Whoever gets a lock after this transaction finds its rows in all indexes. A post reads its author,
 //   and the author's deletion then looks for all posts. So before such a lock ends, each actor whose rows move has a
 //   prepared entry, for which indexes wait. That includes the primary, which otherwise needs none.
 
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
 import { MeshError, TakenError } from '../../api/errors.ts'
 import { NO, type Participant, type Step, type Vote } from '../messages/transaction-frames.ts'
 import { CONFLICT, type Failure, fatal, type TransactionCalls } from './calls.ts'
@@ -46,40 +45,42 @@ export class Voting {
     this.#deadline = steps.clock.now() + VOTING_MS
   }
 
-  /** The participants that have a part in the decision. The primary checks its own lock. */
+  /** The participants that have to vote. The primary checks its own lock, so it votes only if it was found absent. */
   get #others(): readonly Participant[] {
     return this.#all.filter(({ actor, found }) => actor !== this.#primary || found === 'absent')
   }
 
-  /** Those that will wait for the decision. */
+  /** The participants that prepare, and then wait for the primary's decision. */
   get writers(): readonly ActorKey[] {
     return this.#others.filter(isWriter).map(({ actor }) => actor)
   }
 
-  /** Resolves with undefined if the primary may commit. `movesRows`: the primary's own change does. */
+  /** Resolves with undefined if the primary may commit. `movesRows`: the primary's own change moves rows of an index. */
   async prepare(movesRows: boolean): Promise<Failure | undefined> {
-    const [attempt, primary] = [this.#attempt, this.#primary!]
+    const [attempt, primary] = [this.#attempt, must(this.#primary, 'the primary of a commit')]
     const read = this.#others.filter((each) => !isWriter(each))
     const hasRead = read.length + this.#calls.ranges.length > 0 // [lock-orders-queries], [ranges-validate-after-prepare]
     const writers = (movesRows && hasRead ? this.#all : this.#others).filter(isWriter)
+    // Claims come first: a claim reads the index, which holds back the keys that prepared actors move [prepared-keys-hold-index].
     const failure =
-      (await this.#claim()) ?? // [claim-before-prepare]
+      (await this.#claim()) ??
       failureIn(await this.#ask(writers, (seen) => ({ kind: 'prepare', attempt, primary, ...seen })))
     if (failure?.setback === 'error') return this.refuse(failure.error)
     return failure ?? this.#validate(read) // [validate-after-prepare]
   }
 
-  /** Only the primary may say this, when it will not commit [prepared-never-expires]. */
+  /** Tells the writers that the primary will not commit. Nothing else ends their prepared entries [prepared-never-expires]. */
   abort(): void {
+    invariant(this.#primary !== undefined, 'only the primary aborts prepared changes')
     for (const actor of this.writers) this.#steps.tell(actor, 'abort', this.#attempt)
   }
 
-  /** For an attempt without a change. Resolves with undefined if its result is true. */
+  /** For an attempt without a change. Resolves with undefined if all that it has read still holds. */
   validate(): Promise<Failure | undefined> {
     return this.#validate(this.#others)
   }
 
-  /** An attempt that has lost a lock may have seen states that never existed together. Its error must not count then. */
+  /** Fails with `error` only if the reads still hold: after a lost lock, the code may have seen an impossible mix of states. */
   async refuse(error: unknown): Promise<Failure> {
     return (await this.validate()) ?? fatal(error)
   }
@@ -99,7 +100,7 @@ export class Voting {
     )
   }
 
-  /** Each claim ignores the others, so that two actors can swap their values. Here they are compared with each other. */
+  /** Each claim ignores its `partners`, so that two actors can swap unique values. So the claimed keys are compared here. */
   async #claim(): Promise<Failure | undefined> {
     const claimants = this.#all.filter(({ changesKeys }) => changesKeys)
     const partners = claimants.map(({ actor }) => actor)
@@ -112,7 +113,7 @@ export class Voting {
     const holders = new Map<string, ActorKey>()
     for (const [n, { keys = [] }] of votes.entries())
       for (const key of keys) {
-        const [actor, other] = [partners[n]!, holders.get(key)]
+        const [actor, other] = [must(partners[n], 'the actor of a vote'), holders.get(key)]
         if (other !== undefined) return fatal(takenTwice(other, actor, key.slice(0, key.indexOf(' '))))
         holders.set(key, actor)
       }

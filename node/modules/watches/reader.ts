@@ -10,7 +10,7 @@ import { BadInputError, CallCancelledError, StateError } from '../../api/errors.
 import type { Watch, WatchState } from '../../api/watch.ts'
 import { about, unavailable } from '../../kernel/call/call-errors.ts'
 import { anySignal } from '../../kernel/call/cancellation.ts'
-import { timeoutOf } from '../../kernel/call/client.ts'
+import { timeoutOf } from '../../kernel/call/long-calls.ts'
 import { type CallScope, currentScope } from '../../kernel/call/scope.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import type { Clock } from '../../ports/ports.ts'

@@ -2,8 +2,7 @@
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
-import type { Arguments } from '../../kernel/call/client.ts'
-import type { Target } from '../../kernel/call/target.ts'
+import type { Arguments, Target } from '../../kernel/call/target.ts'
 import type { Host } from '../../kernel/host/host.ts'
 import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
 import type { HostParts } from '../../kernel/host/residents.ts'
