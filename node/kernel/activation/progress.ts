@@ -8,7 +8,7 @@
 //
 // Each checkpoint is one record with the change of the state, the sends and the alarms so far. The first one also enters the
 // call into the task queue (entered-calls.ts). So the next object runs the call again before any other write, and the method
-// finds in the state where it was. execute/run-checkpoints.ts is the method's side.
+// finds in the state where it was. execute/local-executor.ts is the method's side.
 //
 // - [checkpoint-renumbers-calls] After each checkpoint, the method's calls have a new number of its actor, and another seed. A
 //   rerun finds the first results of the calls since then, and is never given those of an earlier round. Targets forget those.

@@ -19,37 +19,38 @@ import {
   VALUE,
 } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
+import { must } from '../../../mesh/invariant.ts'
 
 type Members = Readonly<Record<string, unknown>>
 
 export const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
 
-/** Undefined if they are equal, including the order of keys. */
+/** The patch from `before` to `after`. Undefined if the two are equal, including the order of their keys. */
 export function difference(before: unknown, after: unknown): Patch | undefined {
   if (Object.is(before, after)) return undefined
-  if (typeof before === 'string' && typeof after === 'string') return ofRows(before, after)
+  if (typeof before === 'string' && typeof after === 'string') return ofSequences(before, after)
   if (!isObject(before) || !isObject(after)) return [VALUE, after]
   if (classHere(typeOf(before)) !== classHere(typeOf(after)) || !isOrdinary(after)) return [VALUE, after]
   if (Array.isArray(before)) return ofLists(before, after as unknown[])
-  if (types.isTypedArray(before)) return ofRows(before, after as Binary)
+  if (types.isTypedArray(before)) return ofSequences(before, after as Binary)
   if (!types.isDate(before) && !(before instanceof Reference)) return ofTables(before, after)
   return Buffer.compare(encode(before), encode(after)) === 0 ? undefined : [VALUE, after]
 }
 
-/** Keeping fewer characters or numbers saves nothing. */
+/** A patch that would keep fewer characters or numbers than this saves nothing, so the whole value is written. */
 const LEAST_KEPT = 32
 
-/** Text or binary data keeps its beginning and its end. */
-function ofRows<Row extends string | Binary>(before: Row, after: Row): Patch | undefined {
+/** For text and binary data: the patch keeps the common prefix and suffix, and replaces what lies between them. */
+function ofSequences<Sequence extends string | Binary>(before: Sequence, after: Sequence): Patch | undefined {
   const agree = (at: number, atAfter: number, count: number): boolean =>
     areEqual(cut(before, at, at + count), cut(after, atAfter, atAfter + count))
   const [old, { length }] = [before.length, after]
   const most = Math.min(old, length)
   if (old === length && isLargeBinary(after)) return ofBlocks(before as Binary, after)
   if (most < LEAST_KEPT) return areEqual(before, after) ? undefined : [VALUE, after]
-  const head = longest(most, (from, to) => agree(from, from, to - from))
+  const head = commonLength(most, (from, to) => agree(from, from, to - from))
   if (head === old && head === length) return undefined
-  const tail = longest(most - head, (from, to) => agree(old - to, length - to, to - from))
+  const tail = commonLength(most - head, (from, to) => agree(old - to, length - to, to - from))
   if (head + tail < LEAST_KEPT) return [VALUE, after]
   return [PIECES, [0, head, cut(after, head, length - tail), ...(tail > 0 ? [old - tail, old] : [])]]
 }
@@ -79,8 +80,8 @@ function ofBlocks(before: Binary, after: Binary): Patch | undefined {
   return pieces.length === 1 ? [VALUE, after] : [PIECES, pieces]
 }
 
-const cut = (row: string | Binary, from: number, to: number): string | Binary =>
-  typeof row === 'string' ? row.slice(from, to) : row.subarray(from, to)
+const cut = (sequence: string | Binary, from: number, to: number): string | Binary =>
+  typeof sequence === 'string' ? sequence.slice(from, to) : sequence.subarray(from, to)
 
 export const bytesOf = ({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array =>
   new Uint8Array(buffer, byteOffset, byteLength)
@@ -88,8 +89,8 @@ export const bytesOf = ({ buffer, byteOffset, byteLength }: ArrayBufferView): Ui
 export const areEqual = (one: string | Binary, other: string | Binary): boolean =>
   typeof one === 'string' ? one === other : Buffer.compare(bytesOf(one), bytesOf(other as Binary)) === 0
 
-/** The length of the common prefix. It bisects, because the engine compares a range much faster than a loop can. */
-function longest(most: number, agree: (from: number, to: number) => boolean): number {
+/** The length of the common prefix, found by bisection: the engine compares a range much faster than a loop can. */
+function commonLength(most: number, agree: (from: number, to: number) => boolean): number {
   let [low, high] = [agree(0, most) ? most : 0, most]
   while (high - low > 1) {
     const middle = (low + high) >>> 1
@@ -106,16 +107,16 @@ const keysOf = (table: object): unknown[] =>
 export const memberOf = (table: object, key: unknown): unknown =>
   table instanceof Map ? table.get(key) : table instanceof Set || (table as Members)[key as string]
 
-/** Objects, Maps and Sets keep the keys that are still in order. The others are removed, or added at the end. */
+/** For objects, Maps and Sets. Keys that are still in order stay; the others are removed, and added again at the end. */
 function ofTables(before: object, after: object): Patch | undefined {
   const isCollection = before instanceof Map || before instanceof Set
-  if (isCollection && !(after instanceof Map || after instanceof Set)) return [VALUE, after] // of another realm
+  if (isCollection && !(after instanceof Map || after instanceof Set)) return [VALUE, after] // `after` is of another realm
   const [had, keys] = [keysOf(before), keysOf(after)]
   if (isCollection && (had.some(isObject) || keys.some(isObject))) {
     const patch = ofLists(entriesOf(before), entriesOf(after as Collection))
     return patch && (patch[0] === VALUE ? [VALUE, after] : [ENTRIES, patch])
   }
-  // An object sorts the keys that are indexes by itself, wherever they are added.
+  // A plain object sorts integer keys by itself, so a new one in front must not count as a change of the order.
   const isSorted = (key: unknown): boolean =>
     !isCollection && !Object.hasOwn(before, key as string) && isIndex(key as string)
   const wanted = [...keys.filter((key) => !isSorted(key)), ...keys.filter(isSorted)]
@@ -140,14 +141,14 @@ function ofLists(before: readonly unknown[], after: readonly unknown[]): Patch |
   const origins = originsOf(before, after)
   const [pieces, items]: [unknown[], unknown[]] = [[], []]
   let kept = 0
-  for (let from = 0, to = 1; from < after.length; from = to++) {
-    const origin = origins[from]!
+  for (let from = 0, to = 1; from < origins.length; from = to++) {
+    const origin = must(origins[from], 'the origin of an item')
     while (to < after.length && origins[to] === (origin === NEW ? NEW : origin + to - from)) to++
     if (origin === NEW) pieces.push(after.slice(from, to))
     else pieces.push(origin, origin + to - from)
     for (let at = from; at < to && origin !== NEW; at++) {
-      const patch = difference(before[origins[at]!], after[at])
-      if (patch !== undefined) items.push(origins[at], patch)
+      const patch = difference(before[origin + at - from], after[at])
+      if (patch !== undefined) items.push(origin + at - from, patch)
       if (patch?.[0] !== VALUE) kept++
     }
   }
@@ -159,7 +160,7 @@ function ofLists(before: readonly unknown[], after: readonly unknown[]): Patch |
 export const listPatch = (pieces: readonly unknown[], items: readonly unknown[]): Patch =>
   ([PIECES, pieces] as unknown[]).concat(items) as unknown as Patch
 
-/** For each item, the index of the old one that it takes the place of. Any choice gives a right patch; a good one, a short one. */
+/** For each item of `after`, its index in `before`, or `NEW`. Any choice gives a correct patch, and a good one a short patch. */
 function originsOf(before: readonly unknown[], after: readonly unknown[]): Int32Array {
   const origins = new Int32Array(after.length).fill(NEW)
   const isTaken = new Uint8Array(before.length)
@@ -176,8 +177,8 @@ function originsOf(before: readonly unknown[], after: readonly unknown[]): Int32
     if (after[at] !== before[next]) indexes ??= indexesOfObjects(before)
     take(at, after[at] === before[next] ? next : (indexes?.get(after[at]) ?? NEW))
   }
-  // Match the rest by content. After one that differs, the nearest place where the lists agree again says whether
-  // items were changed, dropped or inserted. That search has a limit, for lists that have nothing in common.
+  // Match the remaining items by content. After a mismatch, the nearest place where the lists agree again tells whether items
+  // were changed, dropped or inserted. `steps` limits that search, which is quadratic for lists with nothing in common.
   let steps = before.length + after.length
   const agree = (origin: number, at: number): boolean =>
     origin < before.length &&
@@ -187,8 +188,9 @@ function originsOf(before: readonly unknown[], after: readonly unknown[]): Int32
         origin + n >= before.length || at + n >= after.length || areAlike(before[origin + n], after[at + n]),
     )
   next = 0
-  for (let at = 0; at < after.length; at++) {
-    if (origins[at] !== NEW) next = origins[at]! + 1
+  for (let at = 0; at < origins.length; at++) {
+    const origin = must(origins[at], 'the origin of an item')
+    if (origin !== NEW) next = origin + 1
     else {
       let shift = 0
       const isChanged = isTaken[next] === 0 && !areAlike(before[next], after[at])
@@ -207,14 +209,14 @@ function originsOf(before: readonly unknown[], after: readonly unknown[]): Int32
   return origins
 }
 
-/** Without the other items, which may be numbers that were chosen to collide in a Map. */
+/** Leaves out primitive items, because an attacker may have chosen numbers that collide in a Map. */
 function indexesOfObjects(list: readonly unknown[]): Map<unknown, number> {
   const indexes = new Map<unknown, number>()
   for (const [index, item] of list.entries()) if (isObject(item)) indexes.set(item, index)
   return indexes
 }
 
-/** Looks only at the top of objects, so that the search costs little. */
+/** Compares only the primitive members of two objects, so that the search in `originsOf` stays cheap. */
 function areAlike(one: unknown, other: unknown): boolean {
   if (!isObject(one) || !isObject(other) || ArrayBuffer.isView(one)) return Object.is(one, other)
   for (const key in one) {
@@ -241,7 +243,7 @@ export const encodePatch = (before: unknown, patch: Patch, root: 'state' | 'resu
 export const crowded = (path: string): Error =>
   new UnserialisableValue(path, `a Map or Set with ${COLLIDING}`)
 
-/** Returns about the size of its values. `isNew`: see {@link checkUser}. */
+/** Throws for a value that cannot be stored. Returns about the encoded size of the patch. `isNew`: see {@link checkUser}. */
 function checkPatch(
   before: unknown,
   patch: Patch,

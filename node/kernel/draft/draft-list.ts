@@ -5,11 +5,19 @@ import { isIndex, MAX_HOLES } from '../../../checkpoint/records/checked.ts'
 import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { canSpread, type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import { actorOf, Reference } from '../../../checkpoint/records/reference.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { difference, isObject, listPatch } from './diff.ts'
-import { NO_LIST, PART, Part, partOf, patchOf, plain, REFUSING, type ToPlain } from './draft-part.ts'
-import { inherited, readOnly, setOn } from './inherited.ts'
-
-type Key = string | symbol
+import {
+  LIST_TARGET,
+  PART,
+  Part,
+  partOf,
+  patchOf,
+  plain,
+  REFUSING_TRAPS,
+  type ToPlain,
+} from './draft-part.ts'
+import { inherited, type Key, readOnly, setOn } from './inherited.ts'
 
 interface Range {
   readonly from: number
@@ -17,20 +25,19 @@ interface Range {
 }
 type Piece = Range | unknown[]
 
-/** Each access searches the pieces. With more of them, they are joined into one. */
+/** Each access walks through the pieces, so beyond this number they are joined into one. */
 const MOST_PIECES = 64
-/** If a call has put items into this many more places than a quarter of the list, they have probably only moved. */
+/** A call that writes more items than this plus a quarter of the list has probably only moved them, as `sort` does. */
 const FEW_PLACES = 8
 
 export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<object> {
-  readonly view: object = new Proxy(NO_LIST, this)
+  readonly view: object = new Proxy(LIST_TARGET, this)
   #length = this.stored.length
-  /** Undefined while it is the stored list as a whole. */
+  /** Undefined until the call inserts or removes an item: the list is then one range, the whole of `stored`. */
   #pieces: Piece[] | undefined
-  /** By stored index: the views that were handed out, and what was assigned. */
+  /** By index in `stored`: the views that the method has got, and the values that it has assigned. */
   readonly #items: unknown[] = []
-  /** How many items were assigned or inserted. */
-  #put = 0
+  #itemsWritten = 0
 
   get length(): number {
     this.checkOpen()
@@ -38,14 +45,14 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     return this.#length
   }
 
-  #reaches(index: number): boolean {
+  #isBelowLength(index: number): boolean {
     this.checkOpen()
     if (index < this.#length) this.noteMember(index)
     else this.noteKeys()
     return index < this.#length
   }
 
-  /** The piece with this index, and the place in it. */
+  /** The piece that contains `index`, and the offset in that piece. */
   #find(index: number): readonly [Piece, number] {
     if (this.#pieces === undefined) return [{ from: 0, length: this.#length }, index]
     let rest = index
@@ -56,9 +63,9 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     return [[], 0]
   }
 
-  /** False for a hole. */
+  /** Whether the list has an item at `index`. False for a hole. */
   holds(index: number): boolean {
-    if (!this.#reaches(index)) return false
+    if (!this.#isBelowLength(index)) return false
     if (this.touched === undefined) return index in this.stored
     const [piece, at] = this.#find(index)
     return Array.isArray(piece)
@@ -66,9 +73,9 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
       : piece.from + at in this.stored || this.touched.has(piece.from + at)
   }
 
-  /** `makesView` false: an object that the method has not reached yet stays the stored one. */
+  /** Without `makesView`, an object that has no view yet is returned as stored, and must not reach the method. */
   read(index: number, makesView = true): unknown {
-    if (!this.#reaches(index)) return undefined
+    if (!this.#isBelowLength(index)) return undefined
     if (this.#pieces === undefined) return this.#atStored(index, makesView)
     const [piece, at] = this.#find(index)
     return Array.isArray(piece)
@@ -78,7 +85,7 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
 
   #atStored(index: number, makesView: boolean): unknown {
     const known = this.#items[index]
-    if (this.touched?.has(index)) return this.#put === 0 ? known : this.whole.shield.cover(known)
+    if (this.touched?.has(index)) return this.#itemsWritten === 0 ? known : this.whole.shield.cover(known)
     if (known !== undefined) return known
     const stored = this.stored[index]
     if (!isObject(stored) || !makesView) return stored
@@ -100,7 +107,7 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     else {
       touched.add(piece.from + at)
       this.#items[piece.from + at] = value
-      this.#put++
+      this.#itemsWritten++
     }
   }
 
@@ -110,7 +117,7 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     this.replace(Math.min(length, this.#length), Math.max(0, -holes), new Array(Math.max(0, holes)))
   }
 
-  /** Keeps holes. */
+  /** Like `Array.prototype.slice`, so holes stay holes. */
   slice(from: number, to: number): unknown[] {
     const items: unknown[] = []
     for (let index = from; index < to; index++) if (this.holds(index)) items[index - from] = this.read(index)
@@ -118,7 +125,7 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     return items
   }
 
-  /** Takes over `given`, which may have holes. */
+  /** Replaces `count` items from `start` by `given`, which may have holes. Takes ownership of the array `given`. */
   replace(start: number, count: number, given: unknown[]): void {
     const items = this.whole.adopt ? given.map(this.whole.adopt) : given
     if (count === 0 && items.length === 0) return
@@ -134,25 +141,20 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
       this.#pieces = this.#pieces.filter(({ length }) => length > 0)
     }
     this.#length += items.length - count
-    this.#put += items.length
+    this.#itemsWritten += items.length
     if (this.#pieces.length <= MOST_PIECES) return
     this.#pieces = [this.slice(0, this.#length)]
-    this.#put += this.#length
+    this.#itemsWritten += this.#length
   }
 
   patch(): Patch | undefined {
     const { stored } = this
-    // Sorting assigns every item. A comparison finds out where each came from, and costs no more than that did.
-    if (this.#put > FEW_PLACES + stored.length / 4) return difference(stored, plain(this.view))
+    // `sort` assigns every item. `difference` finds where each came from, so the patch names ranges instead of copying them.
+    if (this.#itemsWritten > FEW_PLACES + stored.length / 4) return difference(stored, plain(this.view))
     const all = this.#pieces ?? [{ from: 0, length: stored.length }]
     const items: unknown[] = []
     for (const index of (this.touched ?? []) as Iterable<number>) {
-      if (
-        !all.some(
-          (piece) => !Array.isArray(piece) && index >= piece.from && index < piece.from + piece.length,
-        )
-      )
-        continue
+      if (!all.some((piece) => isInRange(piece, index))) continue
       const present = this.#items[index]
       const patch = index in stored ? patchOf(stored[index], present) : [VALUE, plain(present)]
       if (patch !== undefined) items.push(index, patch)
@@ -213,28 +215,28 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
   getOwnPropertyDescriptor(_: object, key: Key): PropertyDescriptor | undefined {
     if (key === 'length')
       return { value: this.length, writable: true, enumerable: false, configurable: false }
-    // It is a wrapper. Node.js compares the prototypes of two values instead, if the first has its own `constructor`.
+    // Without an own `constructor`, Node.js compares the inherited wrapper with `Array`, and finds the view unequal to any array.
     if (key === 'constructor') return { value: readOnly(Array), configurable: true }
     if (typeof key !== 'string' || !isIndex(key) || !this.holds(Number(key))) return undefined
     return { value: this.read(Number(key)), writable: true, enumerable: true, configurable: true }
   }
 }
-Object.assign(ListPart.prototype, REFUSING)
+Object.assign(ListPart.prototype, REFUSING_TRAPS)
 
-/** Splits the piece that contains `index`, so that one begins there. Returns the number of that piece. */
+const isInRange = (piece: Piece, index: number): boolean =>
+  !Array.isArray(piece) && index >= piece.from && index < piece.from + piece.length
+
+/** Splits the piece that contains `index`, so that a piece begins at `index`. Returns that piece's position in `pieces`. */
 function cutAt(pieces: Piece[], index: number): number {
   let rest = index
   for (const [number, piece] of pieces.entries()) {
     if (rest === 0) return number
     if (rest < piece.length) {
       if (Array.isArray(piece)) pieces.splice(number + 1, 0, piece.splice(rest))
-      else
-        pieces.splice(
-          number,
-          1,
-          { from: piece.from, length: rest },
-          { from: piece.from + rest, length: piece.length - rest },
-        )
+      else {
+        const { from, length } = piece
+        pieces.splice(number, 1, { from, length: rest }, { from: from + rest, length: length - rest })
+      }
       return number + 1
     }
     rest -= piece.length
@@ -247,20 +249,20 @@ function lengthOf(wanted: number): number {
   return wanted >>> 0
 }
 
-const within = (value: number, most: number): number => Math.min(Math.max(value, 0), most)
-const wholeOf = (value: unknown): number => Math.trunc(Number(value)) || 0
+const clamp = (value: number, most: number): number => Math.min(Math.max(value, 0), most)
+const integerOf = (value: unknown): number => Math.trunc(Number(value)) || 0
 
 function splice(list: ListPart, args: unknown[]): unknown[] {
   const { length } = list
-  const given = wholeOf(args[0])
-  const start = within(given < 0 ? length + given : given, length)
-  const count = args.length === 1 ? length - start : within(wholeOf(args[1]), length - start)
+  const given = integerOf(args[0])
+  const start = clamp(given < 0 ? length + given : given, length)
+  const count = args.length === 1 ? length - start : clamp(integerOf(args[1]), length - start)
   const removed = list.slice(start, start + count)
   list.replace(start, count, args.slice(2))
   return removed
 }
 
-/** Calls the callback of `forEach` and its like for each item, until `stops` says so. */
+/** Runs the callback of `forEach`, `some`, … for each item. Returns the index at which `stops` returned true, or -1. */
 function visit(
   list: ListPart,
   [callback, self]: unknown[],
@@ -276,10 +278,10 @@ function visit(
   return -1
 }
 
-/** A search makes no new views: an object that the method searches for has its view already. */
+/** A search makes no new views: if the method can name an object of the list, that object has a view already. */
 function search(list: ListPart, args: unknown[], name: 'indexOf' | 'lastIndexOf' | 'includes'): unknown {
   const [item, ...rest] = args
-  // Each call gets new objects for its references, so those are compared by their actors.
+  // Each call gets its own `Reference` objects, so references are compared by their actors, not by identity.
   if (item instanceof Reference) {
     const actors = Array.from({ length: list.length }, (_, index) => {
       const member = list.read(index, false)
@@ -299,10 +301,10 @@ function search(list: ListPart, args: unknown[], name: 'indexOf' | 'lastIndexOf'
 }
 
 /**
- * The engine's own methods work on a view, but item by item through its traps. So they would move every item for a
- * `shift`, and take several times as long to read them.
+ * The engine's array methods would work on a view, but item by item through the proxy's traps: `shift` would move every item, and
+ * reading would take several times as long.
  */
-const OWN: Readonly<Record<Key, (list: ListPart, args: unknown[]) => unknown>> = {
+const FAST_METHODS: Readonly<Record<Key, (list: ListPart, args: unknown[]) => unknown>> = {
   splice,
   push(list, items) {
     list.replace(list.length, 0, items)
@@ -320,16 +322,11 @@ const OWN: Readonly<Record<Key, (list: ListPart, args: unknown[]) => unknown>> =
   findIndex: (list, args) => visit(list, args, Boolean, true),
   find(list, args) {
     let last: unknown
-    const index = visit(
-      list,
-      args,
-      (answer, item) => {
-        last = item
-        return Boolean(answer)
-      },
-      true,
-    )
-    return index < 0 ? undefined : last
+    const isFound = (answer: unknown, item: unknown): boolean => {
+      last = item
+      return Boolean(answer)
+    }
+    return visit(list, args, isFound, true) < 0 ? undefined : last
   },
   reduce(list, args) {
     const [callback, first] = args as [(...args: unknown[]) => unknown, unknown]
@@ -367,13 +364,14 @@ const OWN: Readonly<Record<Key, (list: ListPart, args: unknown[]) => unknown>> =
 }
 
 const METHODS = new Map<Key, unknown>(
-  Reflect.ownKeys(OWN).map((key) => [
-    key,
-    readOnly(function (this: unknown, ...args: unknown[]): unknown {
+  Reflect.ownKeys(FAST_METHODS).map((key) => {
+    const fast = must(FAST_METHODS[key], 'a listed method')
+    const method = readOnly(function (this: unknown, ...args: unknown[]): unknown {
       const list = partOf(this)
       if (!(list instanceof ListPart)) return Reflect.apply(Reflect.get(Array.prototype, key), this, args)
       list.checkOpen()
-      return OWN[key]!(list, args)
-    }),
-  ]),
+      return fast(list, args)
+    })
+    return [key, method]
+  }),
 )

@@ -1,11 +1,12 @@
 // A container of the state, as one call sees it. The method gets its `view`, which behaves like the container. The stored
 // container is only read: what the method changes is kept in the part, and becomes a patch when the call ends.
 //
-// What the method itself puts into the state gets no part. It stays the object that it is, and is read at the end.
+// An object that the method itself puts into the state gets no part and no view. Its contents are read when the call ends.
 
 import { inspect, types } from 'node:util'
 import { isOrdinary, isTooDeep } from '../../../checkpoint/records/checked.ts'
 import { isPlain, type Patch, shallowCopy } from '../../../checkpoint/records/patches.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { StateError } from '../../api/errors.ts'
 import { difference, isObject, pathTo } from './diff.ts'
 import type { Footprint, Place } from './footprint.ts'
@@ -17,23 +18,23 @@ export const PART = Symbol('part')
 export const partOf = (value: unknown): Part | undefined =>
   isObject(value) ? (value as { readonly [PART]?: Part })[PART] : undefined
 
-/** What the parts of one call share. */
+/** The draft, as its parts see it. */
 export interface Whole {
   readonly isOver: boolean
-  /** Only in a tracked read. */
+  /** The read set. Undefined unless the call is a tracked read. */
   readonly reads: Footprint | undefined
   readonly shield: Shield
-  /** What the method gets in place of a stored object. */
+  /** Returns what the method gets in place of a stored object: a view, or a copy of a Date or of binary data. */
   see(stored: object, parent: Part, key: unknown): unknown
-  /** Only in a workflow: gets each value that is put into the state, and returns what to put there (frozen-copies.ts). */
+  /** If a module sets it, gets each value that the code puts into the state, and returns the value to put there instead. */
   readonly adopt: ((value: unknown) => unknown) | undefined
-  /** The method has deleted this key of a stored object. */
+  /** Reports a `delete` on a stored object, so that `UnknownFields` does not keep the field. */
   noteDeleted(stored: object, key: unknown): void
-  /** For changes that no view is told of: `look` is called before the changes are read. */
-  atEnd(look: () => void): void
+  /** Runs `check` before each patch is made. For changes that no trap sees, such as those of a Date. */
+  beforePatch(check: () => void): void
 }
 
-/** Gives a value with plain data in place of views. */
+/** Returns the value with plain data in place of its views. */
 export type ToPlain = (value: unknown) => unknown
 
 export abstract class Part<Stored extends object = object> {
@@ -41,7 +42,7 @@ export abstract class Part<Stored extends object = object> {
   protected readonly whole: Whole
   readonly parent: Part | undefined
   readonly #key: unknown
-  /** In the read set, if there is one. */
+  /** This container's node in the read set. Undefined unless the call is a tracked read. */
   readonly #place: Place | undefined
   /** The stored keys whose values were assigned, or changed inside. Undefined while nothing at all has changed. */
   protected touched: Set<unknown> | undefined
@@ -52,12 +53,14 @@ export abstract class Part<Stored extends object = object> {
     this.whole = whole
     this.parent = parent
     this.#key = key
-    this.#place = parent === undefined ? whole.reads?.state : whole.reads?.at(parent.#place!, key)
+    this.#place =
+      parent === undefined ? whole.reads?.state : parent.#place && whole.reads?.at(parent.#place, key)
   }
 
-  /** Call one of these three for every look at `stored` whose result the method gets [footprint-only-widens]. */
+  /** Each read of `stored` has to call one of the three `note…` methods, or a watch misses changes [footprint-only-widens]. */
   noteMember(key: unknown): void {
-    if (this.#place !== undefined && typeof key !== 'symbol') this.whole.reads!.at(this.#place, key)
+    if (this.#place === undefined || typeof key === 'symbol') return
+    must(this.whole.reads, 'the read set of a tracked part').at(this.#place, key)
   }
 
   noteKeys(): void {
@@ -65,16 +68,16 @@ export abstract class Part<Stored extends object = object> {
   }
 
   noteWhole(): void {
-    if (this.#place !== undefined) Part.#exactPlace(this).isWhole = true
+    if (this.whole.reads !== undefined) Part.#exactPlace(this, this.whole.reads).isWhole = true
   }
 
-  /** A search looks at all items, but returns few. */
-  static #exactPlace(part: Part): Place {
-    const { parent, whole } = part
-    return parent === undefined ? part.#place! : whole.reads!.at(Part.#exactPlace(parent), part.#key, true)
+  /** Gives this part and its ancestors named nodes. Marking `items[*]` as read in whole would also cover all of its siblings. */
+  static #exactPlace(part: Part, reads: Footprint): Place {
+    const { parent } = part
+    return parent === undefined ? reads.state : reads.at(Part.#exactPlace(parent, reads), part.#key, true)
   }
 
-  /** Where the call found it. */
+  /** Where the call found the container, such as `state.rows[3]`. For error messages. */
   get path(): string {
     return this.parent === undefined ? 'state' : pathTo(this.parent.path, this.parent.stored, this.#key)
   }
@@ -83,15 +86,15 @@ export abstract class Part<Stored extends object = object> {
     return this.touched !== undefined
   }
 
-  /** Call it for every change. Returns {@link touched}. */
+  /** Marks this part and its ancestors as changed, and returns {@link touched}. Every change has to call it. */
   touch(): Set<unknown> {
-    this.noteWhole() // A read may make a change and undo it.
+    this.noteWhole() // A tracked read may make a change and undo it, so its result can depend on the whole container.
     if (this.touched === undefined) this.parent?.touch().add(this.#key)
     this.touched ??= new Set()
     return this.touched
   }
 
-  /** Call it for every use: after its call, the stored container changes without notice. */
+  /** Every use of a view has to call this first: once the call has ended, later records change `stored` in place. */
   checkOpen(): void {
     if (!this.whole.isOver) return
     throw new StateError(
@@ -99,14 +102,14 @@ export abstract class Part<Stored extends object = object> {
     )
   }
 
-  /** What has changed in a touched part; undefined if nothing has, after all. */
+  /** The patch for a touched part. Undefined if the changes cancel each other out. */
   abstract patch(): Patch | undefined
 
   /** A plain container with the current members of a touched part. */
   abstract toPlain(member: ToPlain): object
 }
 
-/** The patch for a place in the state, given what the method now finds there. */
+/** The patch for one place in the state. `present` is what the method now finds there: a view or a plain value. */
 export function patchOf(stored: unknown, present: unknown): Patch | undefined {
   const part = partOf(present)
   if (part === undefined || part.stored !== stored) return difference(stored, plain(present))
@@ -114,22 +117,20 @@ export function patchOf(stored: unknown, present: unknown): Patch | undefined {
   return part.isTouched ? part.patch() : undefined
 }
 
-/** Replaces the views in a value by plain data. That shares unchanged parts with the state, so it must only be read. */
+/** Replaces the views in a value by plain data. The result shares unchanged containers with the state, so never change it. */
 export const plain: ToPlain = (value) => (isObject(value) ? new Unviewing(false).value(value) : value)
 
-/** Like {@link plain}, but copies all that is not a part of the state. So it is stable while that state is held. */
+/** Like {@link plain}, but also copies what the method has made. So the result cannot change while its `StateCopy` is held. */
 export const lasting: ToPlain = (value) => new Unviewing(true).value(value)
 
-/** Visiting a container again costs less than remembering it, unless a few of them are used again and again. */
-const MOST_FORGOTTEN = 1_000_000
+/** Memoising costs more than a second visit, so it begins only after this many containers, when sharing has blown a value up. */
+const MEMOISE_AFTER = 1_000_000
 
 class Unviewing {
-  /** The containers around the current value. */
-  readonly #above: object[] = []
+  readonly #ancestors: object[] = []
   #containers = 0
-  /** Those after the first {@link MOST_FORGOTTEN}, with what they became. */
+  /** The results for the containers after the first {@link MEMOISE_AFTER}. */
   #known: Map<object, unknown> | undefined
-
   readonly #copies: boolean
 
   constructor(copies: boolean) {
@@ -143,17 +144,17 @@ class Unviewing {
     part?.noteWhole()
     if (part?.isTouched === false) return part.stored
     // Cycles and excessive depth are left for the encoder to refuse.
-    if (this.#above.includes(value) || isTooDeep(this.#above.length)) return value
+    if (this.#ancestors.includes(value) || isTooDeep(this.#ancestors.length)) return value
     if (this.#known?.has(value)) return this.#known.get(value)
-    this.#above.push(value)
+    this.#ancestors.push(value)
     const made = part?.toPlain(this.value) ?? this.#madeByMethod(value)
-    this.#above.pop()
-    if (++this.#containers === MOST_FORGOTTEN) this.#known = new Map()
+    this.#ancestors.pop()
+    if (++this.#containers === MEMOISE_AFTER) this.#known = new Map()
     this.#known?.set(value, made)
     return made
   }
 
-  /** Copies it if it has a view inside. */
+  /** For a container that is no view. Returns a copy if there is a view inside, or if `#copies` asks for one. */
   #madeByMethod(value: object): object {
     if (value instanceof Map || value instanceof Set) {
       const old = [...value]
@@ -164,13 +165,13 @@ class Unviewing {
     const mustCopy = this.#copies && isOrdinary(value)
     if (!Array.isArray(value) && !isPlain(value)) return mustCopy ? leafCopy(value) : value
     let copy = mustCopy ? shallowCopy(value as Record<string, unknown>) : undefined
-    // The keys of a list cost a string each.
+    // Skip lists of primitives: `Object.keys` would make a string for each index.
     if (Array.isArray(value) && !Object.values(value).some(isObject)) return copy ?? value
     for (const key of Object.keys(value)) {
       const member = (value as Readonly<Record<string, unknown>>)[key]
       const made = this.value(member)
       if (Object.is(made, member)) continue
-      if (copy === undefined && !isOrdinary(value)) return value // A copy would hide what is wrong with it.
+      if (copy === undefined && !isOrdinary(value)) return value // A copy would hide the flaw from the encoder.
       copy ??= shallowCopy(value as Record<string, unknown>)
       copy[key] = made
     }
@@ -178,14 +179,14 @@ class Unviewing {
   }
 }
 
-/** Copies a Date or binary data, and leaves anything else as it is. Buffer's own `slice` copies nothing. */
+/** Copies a Date or binary data, and returns anything else as it is. Avoids `Buffer`'s own `slice`, which copies nothing. */
 export function leafCopy(value: object): object {
   if (types.isDate(value)) return new Date(value.getTime())
   return types.isTypedArray(value) ? Uint8Array.prototype.slice.call(value) : value
 }
 
-/** Node.js prints the inside of a view, which is empty, unless the view has this function. */
-export function printed(this: object): unknown {
+/** For `console.log` of a view. Without this function, Node.js would print the proxy's target, which is empty. */
+export function inspectView(this: object): unknown {
   try {
     return shallowCopy(this)
   } catch {
@@ -193,22 +194,22 @@ export function printed(this: object): unknown {
   }
 }
 
-/** What the engine calls a view in its errors, such as that of `structuredClone`. */
+/** The name of a view in the engine's error messages, such as that of `structuredClone`. */
 export const VIEW_NAME = 'part of this.state'
 
-/** The targets of all proxies. With the stored container as its target, the engine would check each answer against it. */
-export const NO_RECORD: object = {
-  [inspect.custom]: printed,
+/** The empty target of all views. With the stored container as target, the engine would check each trap's answer against it. */
+export const RECORD_TARGET: object = {
+  [inspect.custom]: inspectView,
   [Symbol.toStringTag]: VIEW_NAME,
-  toString: undefined, // Otherwise the engine takes the name of the class.
+  toString: undefined, // With a `toString`, the engine's errors would name the class instead of `VIEW_NAME`.
 }
-export const NO_LIST: object = Object.assign([], NO_RECORD)
+export const LIST_TARGET: object = Object.assign([], RECORD_TARGET)
 
 /** A part whose view is a proxy, with the part as its handler. */
-export type Trapping = Part & Required<Pick<ProxyHandler<object>, 'set' | 'getOwnPropertyDescriptor'>>
+type Trapping = Part & Required<Pick<ProxyHandler<object>, 'set' | 'getOwnPropertyDescriptor'>>
 
 /** Proxy traps that refuse what cannot be stored: freezing, prototypes and accessors. */
-export const REFUSING = {
+export const REFUSING_TRAPS = {
   preventExtensions(this: Trapping): never {
     return refuse(this, 'be frozen or sealed')
   },

@@ -6,22 +6,31 @@ import { collide, MAX_CHAIN } from '../../../checkpoint/collisions.ts'
 import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { type Collection, KEYS, type Patch, shallowCopy, VALUE } from '../../../checkpoint/records/patches.ts'
 import { actorOf, Reference } from '../../../checkpoint/records/reference.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import { StateError } from '../../api/errors.ts'
 import { crowded, difference, isObject, memberOf, pathTo } from './diff.ts'
-import { NO_RECORD, PART, Part, patchOf, plain, printed, REFUSING, type ToPlain } from './draft-part.ts'
-import { inherited, readOnly, setOn, USE_A_MAP } from './inherited.ts'
+import {
+  inspectView,
+  PART,
+  Part,
+  patchOf,
+  plain,
+  RECORD_TARGET,
+  REFUSING_TRAPS,
+  type ToPlain,
+} from './draft-part.ts'
+import { inherited, type Key, readOnly, setOn, USE_A_MAP } from './inherited.ts'
 
-type Key = string | symbol
 type Members = Record<Key, unknown>
 
 abstract class TablePart<Stored extends object> extends Part<Stored> {
-  /** The members that need no shield: views and copies of stored ones, and new binary data. All four are made on demand. */
-  protected ready: Map<unknown, unknown> | undefined
-  /** What was assigned to stored keys. */
+  /** Members that need no `Shield`: views and copies of stored members, and new binary data. Made on demand, like the rest. */
+  protected unshielded: Map<unknown, unknown> | undefined
+  /** The values that the method has assigned to keys of `stored`. */
   #assigned: Map<unknown, unknown> | undefined
   protected removed: Set<unknown> | undefined
   protected added: Map<unknown, unknown> | undefined
-  /** A loop over colliding keys must end long before its patch is checked. So `added` is checked whenever it has doubled. */
+  /** `added` is checked for colliding keys whenever it has doubled. A check at the end would come after quadratic work. */
   #checkAt = 2 * MAX_CHAIN
 
   protected abstract isStored(key: unknown): boolean
@@ -32,27 +41,27 @@ abstract class TablePart<Stored extends object> extends Part<Stored> {
     return this.added?.has(key) || (this.isStored(key) && !this.removed?.has(key))
   }
 
-  /** For a key that it holds. */
+  /** The value as the method gets it. Only for a key for which {@link holds} is true. */
   read(key: unknown): unknown {
     if (this.added?.has(key)) return this.whole.shield.cover(this.added.get(key))
     if (this.#assigned?.has(key)) return this.whole.shield.cover(this.#assigned.get(key))
-    if (this.ready?.has(key)) return this.ready.get(key)
+    if (this.unshielded?.has(key)) return this.unshielded.get(key)
     this.noteMember(key)
     const stored = memberOf(this.stored, key)
     if (!isObject(stored)) return stored
     const seen = this.whole.see(stored, this, key)
-    this.#keepReady(key, seen)
+    this.#keepUnshielded(key, seen)
     return seen
   }
 
   write(key: unknown, given: unknown): void {
-    this.whole.adopt?.(key) // A key is found by its identity, so it cannot be replaced.
+    this.whole.adopt?.(key) // The result is unused: a key is found by its identity, so it cannot be replaced.
     const value = this.whole.adopt?.(given) ?? given
     const isKept = this.holds(key) && !this.added?.has(key)
     const touched = this.touch()
     this.whole.shield.coverEmpty(value)
-    if (ArrayBuffer.isView(value)) this.#keepReady(key, value)
-    else this.ready?.delete(key)
+    if (ArrayBuffer.isView(value)) this.#keepUnshielded(key, value)
+    else this.unshielded?.delete(key)
     if (isKept) {
       touched.add(key)
       this.#assigned ??= new Map()
@@ -68,7 +77,7 @@ abstract class TablePart<Stored extends object> extends Part<Stored> {
 
   remove(key: unknown): boolean {
     if (!this.holds(key)) return false
-    this.ready?.delete(key)
+    this.unshielded?.delete(key)
     if (this.added?.delete(key)) return true
     this.touch()
     this.removed ??= new Set()
@@ -76,12 +85,12 @@ abstract class TablePart<Stored extends object> extends Part<Stored> {
     return true
   }
 
-  #keepReady(key: unknown, value: unknown): void {
-    this.ready ??= new Map()
-    this.ready.set(key, value)
+  #keepUnshielded(key: unknown, value: unknown): void {
+    this.unshielded ??= new Map()
+    this.unshielded.set(key, value)
   }
 
-  /** The stored keys that it still holds, and whose values may have changed. */
+  /** The keys of `stored` that were not removed, and whose values may have changed. */
   protected get changed(): readonly unknown[] {
     return [...(this.touched ?? [])].filter((key) => !this.removed?.has(key))
   }
@@ -102,8 +111,8 @@ abstract class TablePart<Stored extends object> extends Part<Stored> {
 }
 
 export class RecordPart extends TablePart<Members> implements ProxyHandler<object> {
-  readonly view: object = new Proxy(NO_RECORD, this)
-  /** The last key under which the method has found something that every object inherits. */
+  readonly view: object = new Proxy(RECORD_TARGET, this)
+  /** The last key under which the method has read an inherited member, such as `toString`. */
   #inherited: Key | undefined
 
   protected isStored(key: unknown): boolean {
@@ -121,7 +130,7 @@ export class RecordPart extends TablePart<Members> implements ProxyHandler<objec
   get(_: object, key: Key, receiver: unknown): unknown {
     if (key === PART) return receiver === this.view ? this : undefined
     this.checkOpen()
-    const known = this.ready?.get(key) // First, for `this.state.weights[i]` in a loop.
+    const known = this.unshielded?.get(key) // Checked first, to keep `this.state.weights[i]` fast in a loop.
     if (known !== undefined) return known
     this.noteMember(key)
     const stored = this.stored[key]
@@ -137,7 +146,7 @@ export class RecordPart extends TablePart<Members> implements ProxyHandler<objec
     if (receiver !== this.view) return setOn(receiver, key, value)
     if (typeof key === 'symbol' || key === '__proto__')
       throw new UnserialisableValue(this.path, `an object with a key ${String(key)}`)
-    // `counts[word] = (counts[word] ?? 0) + 1` would store nonsense for ever.
+    // For the word `toString`, `counts[word] = (counts[word] ?? 0) + 1` would store the text of a function.
     if (key === this.#inherited && !this.holds(key))
       throw new StateError(
         `${pathTo(this.path, this.stored, key)} was read before it was set, and gave what every object inherits. ${USE_A_MAP}`,
@@ -158,7 +167,7 @@ export class RecordPart extends TablePart<Members> implements ProxyHandler<objec
   ownKeys(): string[] {
     this.checkOpen()
     this.noteKeys()
-    // A real object knows the order, in which indexes come first.
+    // Let a real object order the keys: integer keys come first, wherever they were added.
     return Object.keys((this.removed ?? this.added) ? this.toPlain(() => 0) : this.stored)
   }
 
@@ -171,27 +180,27 @@ export class RecordPart extends TablePart<Members> implements ProxyHandler<objec
     return Object.getPrototypeOf(this.stored)
   }
 }
-Object.assign(RecordPart.prototype, REFUSING)
+Object.assign(RecordPart.prototype, REFUSING_TRAPS)
 
 /**
- * The view is a real Map or Set with methods of its own, because libraries ask the engine what a value is, and a proxy
- * is neither. Its keys are the stored ones in here, and views outside if they are objects.
+ * The view is a real Map or Set with overridden methods, because libraries ask the engine what a value is, and a proxy is
+ * neither. The part works with stored keys; the method gets views in place of those that are objects.
  */
 export class CollectionPart extends TablePart<Collection> {
   readonly view: object = this.#makeView()
-  /** For the stored keys that are objects and were handed out, in both directions. */
+  /** For keys that are objects: `seen` maps a stored key to the view that the method has got, and `stored` maps back. */
   #keys: { readonly seen: Map<unknown, unknown>; readonly stored: Map<unknown, unknown> } | undefined
-  /** The stored keys that iterators have reached, and the others. Those before `first` are removed. */
+  /** Shared by all iterators: the stored `keys` reached so far, and the `rest`. All keys before `first` were removed. */
   #order: { readonly keys: unknown[]; readonly rest: Iterator<unknown>; first: number } | undefined
   /** The keys that are references, by their actors. Made when the method first gives a reference as a key. */
   #references: Map<string, Reference> | undefined
 
   #makeView(): object {
     const { stored } = this
-    // `structuredClone` reads the real content. It must fail there, and not return an empty copy.
+    // `structuredClone` reads the view's real entries. `trap` makes it fail, where it would return an empty copy.
     const trap = Object.defineProperty({}, 'entries', { enumerable: true, get: () => this.#refuseClone() })
     const view = stored instanceof Map ? new Map().set(trap, trap) : new Set().add(trap)
-    this.whole.atEnd(() => {
+    this.whole.beforePatch(() => {
       const [property] = Object.keys(view)
       const what = stored instanceof Map ? 'a Map' : 'a Set'
       if (property !== undefined)
@@ -224,12 +233,12 @@ export class CollectionPart extends TablePart<Collection> {
   }
 
   /** Maps a key from the method, which may be a view, to the stored key. */
-  inner(key: unknown): unknown {
+  storedKey(key: unknown): unknown {
     if (key instanceof Reference) return this.#keyForActorOf(key)
     return this.#keys?.stored.get(key) ?? key
   }
 
-  /** Each call gets new objects for its references. Compared by identity, `subscribers.delete(ref)` would never find one. */
+  /** Each call gets its own `Reference` objects. Compared by identity, `subscribers.delete(ref)` would never find its key. */
   #keyForActorOf(reference: Reference): Reference {
     if (this.holds(reference)) return reference
     this.noteKeys()
@@ -247,7 +256,7 @@ export class CollectionPart extends TablePart<Collection> {
     if (key instanceof Reference) this.#references?.set(actorOf(key), key)
   }
 
-  #outer(key: unknown): unknown {
+  #visibleKey(key: unknown): unknown {
     if (!isObject(key) || !this.isStored(key)) return this.whole.shield.cover(key)
     this.#keys ??= { seen: new Map(), stored: new Map() }
     const seen = this.#keys.seen.get(key) ?? this.whole.see(key, this, key)
@@ -266,7 +275,7 @@ export class CollectionPart extends TablePart<Collection> {
     if (this.size > 0) for (const key of this.stored.keys()) this.remove(key)
   }
 
-  /** A cache evicts its first key again and again. So a new iterator does not begin with those that are removed. */
+  /** Skips the removed keys at the front in one step, or a cache that keeps evicting its first key would take quadratic time. */
   *#currentKeys(): Generator<unknown> {
     this.#order ??= { keys: [], rest: this.stored.keys(), first: 0 }
     const order = this.#order
@@ -278,7 +287,7 @@ export class CollectionPart extends TablePart<Collection> {
     yield* this.added?.keys() ?? []
   }
 
-  /** Like the engine's iterators, it skips what is deleted before its turn, and reaches what is added. */
+  /** Like the engine's iterators, skips entries that are deleted before their turn, and reaches those added meanwhile. */
   iterate<Item>(itemOf: (key: unknown, value: unknown) => Item, withValues = true): IterableIterator<Item> {
     this.noteKeys()
     const keys = this.#currentKeys()
@@ -286,7 +295,7 @@ export class CollectionPart extends TablePart<Collection> {
       this.checkOpen()
       const step = keys.next()
       if (step.done) return step
-      const key = this.#outer(step.value)
+      const key = this.#visibleKey(step.value)
       const value = this.stored instanceof Set ? key : withValues && this.read(step.value)
       return { value: itemOf(key, value), done: false }
     }
@@ -295,6 +304,7 @@ export class CollectionPart extends TablePart<Collection> {
 
   override patch(): Patch | undefined {
     const isNamed = !this.changed.some(isObject) && ![...(this.removed ?? [])].some(isObject)
+    invariant((this.removed?.size ?? 0) <= this.stored.size, 'only stored keys are noted as removed')
     const isEmptied = this.removed?.size === this.stored.size
     return isNamed && !isEmptied ? super.patch() : difference(this.stored, plain(this.view))
   }
@@ -319,12 +329,12 @@ interface View {
 type MapView = View & Map<unknown, unknown>
 
 const SHARED = {
-  [inspect.custom]: printed,
+  [inspect.custom]: inspectView,
   has(this: View, key: unknown): boolean {
-    return this[PART].holds(this[PART].inner(key))
+    return this[PART].holds(this[PART].storedKey(key))
   },
   delete(this: View, key: unknown): boolean {
-    return this[PART].remove(this[PART].inner(key))
+    return this[PART].remove(this[PART].storedKey(key))
   },
   clear(this: View): void {
     this[PART].clear()
@@ -347,11 +357,11 @@ const MAP_MEMBERS = membersFor(Map.prototype, {
   ...SHARED,
   [Symbol.iterator]: SHARED.entries,
   get(this: View, key: unknown): unknown {
-    const inner = this[PART].inner(key)
-    return this[PART].holds(inner) ? this[PART].read(inner) : undefined
+    const stored = this[PART].storedKey(key)
+    return this[PART].holds(stored) ? this[PART].read(stored) : undefined
   },
   set(this: View, key: unknown, value: unknown): View {
-    this[PART].write(this[PART].inner(key), value)
+    this[PART].write(this[PART].storedKey(key), value)
     return this
   },
   getOrInsert(this: MapView, key: unknown, value: unknown): unknown {
@@ -366,13 +376,13 @@ const SET_MEMBERS = membersFor(Set.prototype, {
   ...SHARED,
   [Symbol.iterator]: SHARED.values,
   add(this: View, key: unknown): View {
-    const inner = this[PART].inner(key)
-    if (!this[PART].holds(inner)) this[PART].write(inner, true)
+    const stored = this[PART].storedKey(key)
+    if (!this[PART].holds(stored)) this[PART].write(stored, true)
     return this
   },
 })
 
-/** Hidden properties in place of all that this engine's class has or inherits. Other methods, such as `union`, read a copy. */
+/** The view's non-enumerable properties, which shadow all of `prototype`. Methods not in `methods` (`union`) run on a copy. */
 function membersFor(prototype: object, methods: Members): ReadonlyMap<Key, PropertyDescriptor> {
   const members = new Map<Key, PropertyDescriptor>()
   for (const key of Reflect.ownKeys(Object.prototype)) members.set(key, { value: inherited(prototype, key) })

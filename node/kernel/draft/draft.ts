@@ -1,13 +1,13 @@
-// A call's own view of its actor's state (ADR 0035). The call reads the stored state through views, which keep its changes
-// to themselves (draft-part.ts). So a throw needs no undoing, and reads beside the call see nothing of it. At the end,
-// the changes become a patch. That has copies of the values, so the method cannot change the state later through
-// references that it kept.
+// A call's own view of its actor's state (ADR 0035). The call reads the stored state through views, which keep its changes to
+// themselves (draft-part.ts). So a throw needs no undoing, and concurrent reads see nothing of the call. At the end, the changes
+// are encoded as a patch, so the method cannot change the state later through objects that it has kept.
 
 import { types } from 'node:util'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import { type Binary, type Patch, patched } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import { StateCopies, type StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
 import type { CallScope, CallState } from '../call/scope.ts'
@@ -22,8 +22,8 @@ import type { Deleted, UnknownFields } from './unknown-fields.ts'
 const isView = (value: object): boolean => partOf(value) !== undefined
 
 /**
- * By stored array, the copy of a read that is over. Comparing it takes a tenth of the time of a new one, with its garbage
- * collection. A call that may write gets none, because a late write of that read would be stored [ended-call-has-no-state].
+ * For each large stored array, the copy that a finished read has used. Checking that copy takes a tenth of the time of a new one.
+ * Only reads reuse copies: in a write, a late change by the finished read would be stored [ended-call-has-no-state].
  */
 const spareCopies = new WeakMap<Binary, WeakRef<Binary>>()
 
@@ -31,16 +31,14 @@ export class Draft implements CallState, Whole {
   readonly #base: StateCopy
   /** The state of the last checkpoint. The views stay on `#base`, so the method may keep them. */
   #saved: StateCopy | undefined
-  /** Made on demand. */
-  #looks: (() => void)[] | undefined
+  #checks: (() => void)[] | undefined
   readonly #view: unknown
   #state: unknown
   readonly #unknown: UnknownFields | undefined
-  /** Made on demand. */
   #deleted: Deleted | undefined
-  /** Made on demand: its copies for {@link spareCopies}. */
+  /** This draft's copies of large arrays, which go to {@link spareCopies} when the call ends. */
   #borrowed: Map<Binary, Binary> | undefined
-  /** A change will fail the call. */
+  /** The call is read-only: any change will fail it, so nothing in this draft is ever stored. */
   isRead = false
   adopt: Whole['adopt']
   /** The call to which the references in the state belong. */
@@ -49,7 +47,7 @@ export class Draft implements CallState, Whole {
   readonly reads: Footprint | undefined
   readonly shield = new Shield(isView)
 
-  /** Holds `base` until it ends. */
+  /** Holds `base` until {@link discard}, so that later records leave that copy of the state unchanged. */
   constructor(base: StateCopy, reads?: Footprint, unknown?: UnknownFields) {
     this.#unknown = unknown
     this.reads = reads
@@ -58,7 +56,7 @@ export class Draft implements CallState, Whole {
     this.#state = this.#view
   }
 
-  /** `this.state` of the method, which may also assign it. */
+  /** `this.state` in the method, which may also assign a whole new state. */
   get state(): unknown {
     return this.#state === this.#view ? this.#view : this.shield.cover(this.#state)
   }
@@ -75,9 +73,9 @@ export class Draft implements CallState, Whole {
     if (stored instanceof Reference) return this.call?.own(stored as AnyRef & Reference) ?? stored
     if (!types.isDate(stored) && !types.isTypedArray(stored))
       return new RecordPart(stored as never, this, parent, key).view
-    // No view can stand in for these, so the method gets a copy.
+    // A proxy cannot stand in for a Date or a typed array. So the method gets a copy, which is compared at the end.
     const copy = this.isRead && isLargeBinary(stored) ? this.#borrow(stored) : leafCopy(stored)
-    this.atEnd(() => {
+    this.beforePatch(() => {
       const isSame = types.isDate(stored)
         ? Object.is((copy as Date).getTime(), stored.getTime())
         : areEqual(stored, copy as Binary)
@@ -86,7 +84,7 @@ export class Draft implements CallState, Whole {
     return copy
   }
 
-  /** The code of the last read may have kept its copy, and changed or transferred it since. */
+  /** Reuses a spare copy only if it is intact: the last read's code may have kept it, and changed or transferred it since. */
   #borrow(stored: Binary): Binary {
     const spare = spareCopies.get(stored)?.deref()
     spareCopies.delete(stored)
@@ -103,18 +101,18 @@ export class Draft implements CallState, Whole {
     this.#deleted.set(stored, (this.#deleted.get(stored) ?? new Set()).add(key))
   }
 
-  atEnd(look: () => void): void {
-    this.#looks ??= []
-    this.#looks.push(look)
+  beforePatch(check: () => void): void {
+    this.#checks ??= []
+    this.#checks.push(check)
   }
 
-  /** Whether the call would have a record if it ended now. */
+  /** Whether the call has changed the state so far. */
   get isChanged(): boolean {
     return this.#patch() !== undefined
   }
 
   #patch(): Patch | undefined {
-    for (const look of this.#looks ?? []) look()
+    for (const check of this.#checks ?? []) check()
     const stored = this.#stored
     const patch = this.#saved ? difference(stored, plain(this.state)) : patchOf(stored, this.state)
     return this.#unknown ? this.#unknown.spare(stored, patch, this.#deleted) : patch // [keep-unknown-fields]
@@ -126,7 +124,7 @@ export class Draft implements CallState, Whole {
 
   encodeResult(result: unknown): Uint8Array {
     this.shield.lift()
-    if (isObject(result)) for (const look of this.#looks ?? []) look()
+    if (isObject(result)) for (const check of this.#checks ?? []) check()
     return encodeResult(result)
   }
 
@@ -142,6 +140,7 @@ export class Draft implements CallState, Whole {
   }
 
   saved(copy: StateCopy): void {
+    invariant(!this.isRead, 'a read takes no checkpoint')
     this.#saved = copy
   }
 
@@ -152,7 +151,7 @@ export class Draft implements CallState, Whole {
     return bytes
   }
 
-  /** Later uses of any of its views throw. */
+  /** Ends the draft: any later use of one of its views throws. May be called again. */
   discard(): void {
     this.shield.lift()
     if (!this.isOver) this.#base.letGo()
@@ -163,13 +162,13 @@ export class Draft implements CallState, Whole {
   }
 }
 
-/** Encodes what a method returns. */
+/** Encodes what a method returns, which may contain views. */
 export const encodeResult = (value: unknown): Uint8Array => encodeUser(plain(value), 'result')
 
 /** A view through which code of the app can read a state, but not change it. `reads` gets what the code has read. */
 export const viewOf = (state: object, reads?: Footprint): object =>
   new Draft(new StateCopies(state).newest, reads).state as object
 
-/** A view of the state after the patch. It is valid until the state changes. */
+/** A view of the state with the patch applied; `state` itself stays unchanged. Valid until a record changes `state`. */
 export const stateAfter = (state: object, patch: Patch | undefined): object =>
   patch === undefined ? state : (patched(viewOf(state), patch) as object)

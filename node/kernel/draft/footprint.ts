@@ -5,22 +5,23 @@
 //   together, as in `items[*].owner`, and in the end takes containers as a whole.
 
 import { KEYS, type Patch, PIECES } from '../../../checkpoint/records/patches.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import { memberOf } from './diff.ts'
 
-/** A value that was reached. Plain data, so that it can leave a worker. */
+/** A node of the tree, for one value of the state. Plain data, so that a worker can send it to the peer's thread. */
 export interface Place {
-  /** With everything in it. */
+  /** Everything inside the value was read or changed. */
   isWhole: boolean
-  /** Which keys it has, and their order. For a list, its length. */
+  /** The set of keys or their order was read or changed. For a list, that is its length. */
   hasKeys: boolean
   members: Map<unknown, Place> | undefined
-  /** Stands for any key. */
+  /** One node for all the keys that have none in `members`: the `*` in `items[*].owner`. */
   others: Place | undefined
 }
 
-/** A method that looks at more keys of one container probably searches all of it. */
+/** The most keys of one container that get their own nodes. A method that reads more is probably searching all of them. */
 const FEW_KEYS = 32
-/** Beyond these places no key is named, and beyond the next ones none is added. That is at most about 150 kB. */
+/** Beyond `MOST_NAMED` nodes, new keys share `others`; beyond `MOST_PLACES`, no node is added. That caps the tree at 150 kB. */
 const MOST_NAMED = 400
 const MOST_PLACES = 500
 const LONGEST_KEY = 100
@@ -28,7 +29,7 @@ const LONGEST_KEY = 100
 const newPlace = (): Place => ({ isWhole: false, hasKeys: false, members: undefined, others: undefined })
 
 export class Footprint {
-  /** The actor. */
+  /** The whole actor. Its members are `state`, and the parts given to {@link addPart}. */
   readonly root = newPlace()
   #places = 0
 
@@ -45,7 +46,7 @@ export class Footprint {
     this.at(this.root, name).isWhole = true
   }
 
-  /** Adds a member, which may be absent. `isExact`: its key is worth a name, even among many. */
+  /** Returns the node for a member of `place`, also for an absent one. `isExact`: name the key even beyond `FEW_KEYS`. */
   at(place: Place, key: unknown, isExact = false): Place {
     if (place.isWhole) return place
     const hasName = typeof key === 'number' || (typeof key === 'string' && key.length <= LONGEST_KEY)
@@ -58,7 +59,7 @@ export class Footprint {
       return member
     }
     if (this.#places < MOST_PLACES) place.others ??= this.#add()
-    if (place.others === undefined) place.isWhole = true // [footprint-only-widens]
+    if (place.others === undefined) place.isWhole = true // No node is left, so widen [footprint-only-widens].
     return place.others ?? place
   }
 
@@ -82,6 +83,7 @@ export class Footprint {
   }
 
   #add(): Place {
+    invariant(this.#places < MOST_PLACES, 'a footprint stays within its limit')
     this.#places++
     return newPlace()
   }
@@ -94,7 +96,7 @@ const holds = (container: object, key: unknown): boolean =>
     ? container.has(key)
     : Object.hasOwn(container, key as string)
 
-/** Whether the changes may concern what was read. */
+/** Whether a write set may affect a read set. A false alarm is possible, but never a miss. */
 export function overlap(read: Place | undefined, changed: Place | undefined): boolean {
   if (read === undefined || changed === undefined) return false
   if (read.isWhole || changed.isWhole || (read.hasKeys && changed.hasKeys)) return true

@@ -8,14 +8,14 @@ import { types } from 'node:util'
 import { StateError } from '../../api/errors.ts'
 import { isObject } from './diff.ts'
 
-type Key = string | symbol
+export type Key = string | symbol
 
 export const USE_A_MAP = 'If users choose the keys, use a Map, or an object from Object.create(null)'
 
-/** What a container with this prototype has under a key that is not its own. */
+/** What a container inherits from `prototype` under `key`, with functions wrapped by {@link readOnly}. */
 export function inherited(prototype: object | null, key: Key, receiver?: unknown): unknown {
   if (prototype === null || key === '__proto__') return undefined
-  // Libraries take an object with another `constructor` or `valueOf` for an instance of a class.
+  // Wrappers here would make libraries mistake a plain object for an instance of a class, so hide the two instead.
   if (prototype === Object.prototype && (key === 'constructor' || key === 'valueOf')) return undefined
   const member: unknown = Reflect.get(prototype, key, receiver)
   return typeof member === 'function' ? readOnly(member) : member
@@ -26,7 +26,7 @@ const wrappers = new WeakMap<object, object>()
 export function readOnly(shared: object): object {
   const known = wrappers.get(shared)
   if (known !== undefined) return known
-  // A proxy must not hide the fixed `prototype` of its target. A bound class has none.
+  // The engine forbids a proxy to hide the read-only `prototype` of a class. A bound class has no such property.
   const isClass = Object.getOwnPropertyDescriptor(shared, 'prototype')?.writable === false
   const wrapper = new Proxy(isClass ? (shared as () => void).bind(undefined) : shared, {
     get(_, key) {
@@ -48,22 +48,22 @@ function refuseWrite(): never {
 
 const NOTHING: object = Object.create(null)
 
-/** An assignment that no prototype has a say in. */
+/** Assigns an own property of `receiver`, without running any setter or trap of its prototypes. */
 export const setOn = (receiver: unknown, key: Key, value: unknown): boolean =>
   Reflect.set(NOTHING, key, value, receiver)
 
 const PLAIN = new Set<object | null>([null, Object.prototype, Array.prototype, Map.prototype, Set.prototype])
 
 /**
- * Keeps [keys-stay-in-state] for the containers that a call has made itself, as in `votes[room] ??= {}`. They can't get
- * views: that expression gives the object itself, and the method may compare it with `===`. So until the call ends, they
- * inherit through a proxy, which also sees what is added to them.
+ * Keeps [keys-stay-in-state] for the containers that a call has made itself, as in `votes[room] ??= {}`. These cannot get views:
+ * that expression gives the object itself, and the method may compare it with `===`. So the shield "covers" them: until the call
+ * ends, their prototype is a proxy, which also covers the values that are added to them.
  */
 export class Shield {
   readonly #isView: (value: object) => boolean
-  /** By the prototypes for which they stand. All three are made on demand. */
+  /** For each real prototype, its proxy and the containers that have the proxy now. Made on demand, like the two sets. */
   #proxies: Map<object, { readonly proxy: object; readonly covered: object[] }> | undefined
-  /** Containers that can't be covered, so that their members are visited only once. */
+  /** Containers that cannot be covered (frozen, or without a prototype), remembered so that they are visited only once. */
   #skipped: Set<object> | undefined
   #searched: Set<object> | undefined
   #isLifted = false
@@ -89,7 +89,7 @@ export class Shield {
     return value
   }
 
-  /** For a value that is assigned. Its empty objects are about to get keys. The rest stays untouched unless it is read back. */
+  /** For a value that is being assigned: covers only its empty objects, which are about to get keys. `cover` does the rest. */
   coverEmpty(value: unknown): void {
     if (!isObject(value)) return
     this.#visit(value, (container, prototype) => {
@@ -100,7 +100,7 @@ export class Shield {
     })
   }
 
-  /** Lifts the shield for the time of `work`, after which the method goes on. */
+  /** Restores the real prototypes while `work` runs, and covers the containers again, because the method continues. */
   without<Result>(work: () => Result): Result {
     const covered = [...(this.#proxies?.values() ?? [])].flatMap((each) => each.covered)
     this.lift()
@@ -123,18 +123,18 @@ export class Shield {
 
   #proxyFor(prototype: object): object {
     const shield = this
-    // No trap sees what a Map gains.
+    // `map.set` triggers no trap, so this replacement covers the new value.
     function set(this: Map<unknown, unknown>, key: unknown, value: unknown): unknown {
       return Map.prototype.set.call(this, key, shield.cover(value))
     }
     const get = (key: Key, receiver: unknown): unknown => {
-      // A container that was frozen meanwhile keeps the proxy for good.
+      // A container that was frozen while covered keeps the proxy for good, so after `lift` the proxy has to be transparent.
       if (receiver === front || this.#isLifted) return Reflect.get(prototype, key, receiver)
       return prototype === Map.prototype && key === 'set'
         ? readOnly(set)
         : inherited(prototype, key, receiver)
     }
-    // With its own `constructor`, encoders and libraries still take the data for plain.
+    // With the real `constructor` on the target, encoders and libraries still treat the container as plain data.
     const target = Object.create(prototype, {
       constructor: { value: prototype.constructor, configurable: true },
     })
@@ -159,7 +159,7 @@ export class Shield {
     return front
   }
 
-  /** Visits plain containers, and their members if `enters` says so. It runs no getter of an object, and no trap. */
+  /** Visits the plain containers in `root`, and descends where `enters` returns true. Runs no getter and no trap. */
   #visit(root: object, enters: (container: object, prototype: object | null) => boolean): void {
     if (this.#isLifted) return
     const found = [root]

@@ -1,8 +1,8 @@
 // A class can get new fields without a new version. A state remembers which initial values it has been given, as JSON
 // pointers such as `/settings/size`. So a field that a method has deleted stays away: a restart must not undo an answered call.
 //
-// A class that does not declare such a field marks its path, and then keeps the field (unknown-fields.ts). It may still lose
-// it, as with `this.state.settings = null`. That was not meant for the field, so a class that declares it gives it again.
+// When a class no longer declares such a field, the path gets a mark, and the field is kept (unknown-fields.ts). A method may
+// still remove it in passing, as with `this.state.settings = null`. A class that declares the field then initialises it again.
 //
 // The keys of a table are data, even if a constructor has made them, as in `lists: { [randomUUID()]: inbox }`. They are not
 // kept. An inner object is a table if it begins empty, or if its initial value has both lost and gained names.
@@ -10,12 +10,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isPlain, KEYS, type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import type { StoredState } from '../../../checkpoint/records/replay.ts'
+import { isObject } from './diff.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
 
-/** A list or a `Map` has none. */
-export const hasFields = (value: unknown): value is Fields =>
-  typeof value === 'object' && value !== null && isPlain(value)
+/** Only plain objects have fields; a list or a Map does not. */
+export const hasFields = (value: unknown): value is Fields => isObject(value) && isPlain(value)
 
 export const pathOf = (parent: string, name: string): string =>
   `${parent}/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`
@@ -23,7 +23,7 @@ export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf
 
 /** Marks the path of a field that the last class did not declare. The fields inside it need no mark. */
 const UNKNOWN = '?'
-/** The same for a field that a class had deleted while it declared it. */
+/** Like `UNKNOWN`, for a field that a method had deleted while its class declared it. Such a field is not initialised again. */
 const DELETED = '-'
 
 export const isMarked = (entry: string): boolean => !entry.startsWith('/')
@@ -31,7 +31,7 @@ export const pathIn = (entry: string): string => (isMarked(entry) ? entry.slice(
 
 const ABSENT = Symbol('absent')
 
-/** The path may have a mark. */
+/** The value at a JSON pointer, or `ABSENT`. A mark in front of the pointer is ignored. */
 function valueAt(state: unknown, path: string): unknown {
   let value = state
   for (const part of path.split('/').slice(1)) {
@@ -44,14 +44,14 @@ function valueAt(state: unknown, path: string): unknown {
 
 const has = (state: unknown, path: string): boolean => valueAt(state, path) !== ABSENT
 
-/** The fields of a state, at every depth. */
+/** The JSON pointers of a state's fields, at every depth. */
 export const fieldsOf = (value: unknown, path = ''): readonly string[] =>
   Object.entries(hasFields(value) ? value : {}).flatMap(([name, inner]) => [
     pathOf(path, name),
     ...fieldsOf(inner, pathOf(path, name)),
   ])
 
-/** What is remembered of a state that was converted into another version. A conversion deletes nothing for good. */
+/** The `fields` of a converted state. A field that the conversion has dropped is forgotten, so it can be initialised again. */
 export const fieldsAfter = ({ state, fields }: StoredState, converted: object): readonly string[] =>
   fields.filter((path) => has(converted, path) || (!has(state, path) && has(converted, parentOf(path))))
 
@@ -60,11 +60,9 @@ export const fieldsAfter = ({ state, fields }: StoredState, converted: object): 
  * `stored` itself if nothing changes.
  */
 export function withNewFields(stored: StoredState, initial: object): StoredState {
-  const { state, version, fields } = stored // those of a log are getters, which a spread leaves out
-  const [known, declared] = [
-    new Map(fields.map((entry) => [pathIn(entry), entry])),
-    new Set(fieldsOf(initial)),
-  ]
+  const { state, version, fields } = stored // An `ActorLog` has these as getters, which a spread would leave out.
+  const known = new Map(fields.map((entry) => [pathIn(entry), entry]))
+  const declared = new Set(fieldsOf(initial))
   const added = [...declared].filter((path) => !known.has(path))
   if (added.length === 0 && fields.every((entry) => declared.has(entry))) return stored
 
@@ -73,7 +71,7 @@ export function withNewFields(stored: StoredState, initial: object): StoredState
   const steady = new Set([...declared].filter((path) => known.has(path)).map(parentOf))
   const grown = new Set(added.map(parentOf))
   const isTable = (path: string): boolean => path !== '' && (grown.has(path) || !steady.has(path))
-  // A table whose initial names have all changed gets no more of them. Its first ones stay listed, to see that next time.
+  // A table whose initial keys have all changed is `closed`: it gets no new ones. Its first keys stay listed to show that.
   const closed = new Set(
     lost.map(parentOf).filter((path) => path !== '' && grown.has(path) && !steady.has(path)),
   )
@@ -108,7 +106,7 @@ export function withNewFields(stored: StoredState, initial: object): StoredState
     : { ...stored, state: filled(state, initial, '') as object, version, fields: next }
 }
 
-/** The patch from a state to the one that {@link withNewFields} has made of it. They share all that has no fields. */
+/** The patch from a state to the result of {@link withNewFields} for it. The two differ only in added fields. */
 export function additions(before: Fields, after: Fields): Patch {
   const members = Object.entries(after).flatMap(([name, inner]): unknown[] => {
     if (!Object.hasOwn(before, name)) return [name, [VALUE, inner]]

@@ -13,10 +13,10 @@ export type Deleted = Map<object, Set<unknown>>
 
 export class UnknownFields {
   readonly #paths: ReadonlySet<string>
-  /** The paths of all objects around them. */
+  /** The paths of all objects that contain an unknown field, at any depth. */
   readonly #around = new Set([''])
 
-  /** Undefined if there are none, so that calls pay nothing. */
+  /** Undefined if no path in `fields` has a mark, so that the usual call pays nothing. */
   static among(fields: readonly string[]): UnknownFields | undefined {
     return fields.some(isMarked) ? new UnknownFields(fields.filter(isMarked).map(pathIn)) : undefined
   }
@@ -26,7 +26,7 @@ export class UnknownFields {
     for (const path of paths) for (let at = parentOf(path); at !== ''; at = parentOf(at)) this.#around.add(at)
   }
 
-  /** Takes their removal out of a patch for `stored`, so their values are not written again. Undefined if nothing is left. */
+  /** Returns `patch` without its removals of unknown fields, except those in `deleted`. Undefined if no change is left. */
   spare(stored: unknown, patch: Patch | undefined, deleted?: Deleted, path = ''): Patch | undefined {
     if (patch === undefined || !this.#around.has(path) || !hasFields(stored)) return patch
     const byKeys = patch[0] === VALUE ? keyByKey(stored, patch[1], path) : patch
@@ -41,7 +41,7 @@ export class UnknownFields {
       const name = members[at] as string
       const old = Object.hasOwn(stored, name) ? stored[name] : undefined
       const change = this.spare(old, members[at + 1] as Patch, deleted, pathOf(path, name))
-      // A key that is removed and set again has nothing left to patch, so it needs its whole value.
+      // A key that the patch removes and sets again has no old value to patch, so it needs its whole value.
       if (moved.has(name)) {
         removed.add(name)
         changes.push(name, [VALUE, change ? patched(old, change, new WeakSet()) : old])
@@ -51,7 +51,7 @@ export class UnknownFields {
   }
 }
 
-/** A replacement as a patch that names each key. Undefined if the new value has no place for fields, or was emptied. */
+/** Turns the replacement of an object into a patch by keys. Undefined if `value` is no plain object, or an empty inner one. */
 function keyByKey(stored: object, value: unknown, path: string): Patch | undefined {
   if (!hasFields(value) || !isOrdinary(value)) return undefined
   const members = Object.entries(value).flatMap(([name, inner]) => [name, [VALUE, inner]])

@@ -14,7 +14,7 @@ import { callOf, namedCall, throughCall } from './open-calls.ts'
 
 /** The part of a context that is plain data, and can be sent to a worker. */
 export interface ContextData {
-  /** Not for the app: it keeps the IDs of unrelated meshes apart. A restore does not change it. */
+  /** Goes into `callId` and `randomUUID`, so that unrelated meshes get different IDs. A restore does not change it. */
   readonly meshId: string
   readonly key: ActorKey
   readonly peer: string
@@ -31,7 +31,7 @@ export interface Reachable extends Pick<ActorContext, 'actor' | 'kv' | 'index' |
   readonly present: (actor: ActorKey) => ActorContext['present']
 }
 
-/** A class with a fixed shape, because a host may have very many of them. */
+/** A class, not an object of closures, to save memory: a host may have very many contexts. */
 export class Context implements ActorContext, ContextData {
   readonly meshId: string
   readonly key: ActorKey
@@ -75,7 +75,7 @@ export class Context implements ActorContext, ContextData {
       )) as ActorContext['index']
   }
 
-  /** `maker`: the call that has made the reference, or has found it in its arguments, its state or a result. */
+  /** Ties a reference to this actor. `maker` is the call that made it, or found it in its arguments, its state or a result. */
   [OWN_REF](ref: AnyRef, maker: CallScope | undefined): AnyRef {
     return madeThrough(ref, throughCall(this, maker))
   }
@@ -97,7 +97,7 @@ export class Context implements ActorContext, ContextData {
       })) as ActorContext['changes']
   }
 
-  /** For another object of the same activation, which is made from the log. */
+  /** The context for a new object of the same activation, which gets its state from the log. */
   static restored(context: Context): Context {
     return new Context({ ...context, restored: true }, context.#reachable)
   }
@@ -128,7 +128,7 @@ export class Context implements ActorContext, ContextData {
   }
 
   get randomUUID(): () => string {
-    // With the digits for version 4 and its variant, which validators ask for.
+    // Sets the version and variant digits of a version 4 UUID, which validators check.
     return () => idOf(this, this.meshId, 'randomUUID').replace(/(.{8})(.{4}).(.{3}).(.{3})/, '$1-$2-4$3-8$4-')
   }
 

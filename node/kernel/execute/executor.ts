@@ -24,29 +24,25 @@ export interface Version {
   readonly copy: StateCopy
   /** About the size of the encoded state. */
   readonly bytes: number
-  /** As in `StoredState`. They stay the same while an executor lives. */
+  /** The paths of the initialised fields, as in `StoredState`. They stay the same while an executor lives. */
   readonly fields: readonly string[]
 }
 
-/** The current version of a log. */
-export const versionOf = ({ copy, bytes, fields }: Version): Version => ({
-  copy,
-  bytes,
-  fields,
-})
+/** Captures the current version of a log, whose own members change with each record. */
+export const versionOf = ({ copy, bytes, fields }: Version): Version => ({ copy, bytes, fields })
 
-/** One run of a method, or of a hook, whose result nobody gets. */
+/** One run of a method, or of a hook such as `onActivate`. */
 export interface Invocation {
   /** `tracked` is a read that reports what it has read, and leaves its result unencoded. A `stateless` run has no `this.state`. */
   readonly kind: 'write' | 'read' | 'tracked' | 'hook' | 'stateless'
   readonly method: string
   /** Encoded. */
   readonly args: Uint8Array
-  /** Runs the code instead of the executor. */
+  /** If given, this `Extension` calls the code, instead of the executor calling `method` on the object. */
   readonly extension?: ExtensionType | undefined
   /** The number of a function that the extension has kept, and runs instead of the method. */
   readonly closure?: number | undefined
-  /** What is blamed if the code ends the host. Default: `method` and `args`. */
+  /** The call that is blamed if the code crashes the host. Default: `method` and `args`. */
   readonly blamed?: Omit<Origin, 'actor'>
   readonly base: Version
   readonly scope: CallScopeInit
@@ -70,16 +66,16 @@ export interface ExtensionInit {
   /** The newest state. */
   readonly copy: StateCopy
   readonly unknown: UnknownFields | undefined
-  /** Encodes an error of the object's code, as if that method had thrown it. */
+  /** Encodes an error of the object's code, as if `method` had thrown it. */
   readonly thrown: (method: string, error: unknown) => ErrorFrame
 }
 
 export interface Extension {
-  /** Undefined: the work gets the usual draft. */
+  /** The state that the work sees. Undefined: the executor makes its usual draft. */
   draftFor(work: Invocation): CallState | undefined
-  /** Is called in the scope of the work, with its decoded arguments. Returns or throws like a method. */
+  /** Runs in the `CallScope` of the work, with the decoded arguments. Returns or throws like a method. */
   call(work: Invocation, args: readonly unknown[]): unknown
-  /** A record has led to that state. */
+  /** A record was made, and `copy` is the state after it. */
   changed(copy: StateCopy): void
 }
 
@@ -87,13 +83,13 @@ export interface Extension {
 export interface Done {
   /** Encoded. Empty if a tracked read gets `value` instead. */
   readonly result: Uint8Array
-  /** Has parts of the state on which the method ran, and stays as it is while that is held. */
+  /** The unencoded result of a tracked read. It shares containers with `base.copy`, and is valid only while that copy is held. */
   readonly value?: unknown
   /** For a tracked read: all that its result depends on, if that is known. */
   readonly reads?: Place | undefined
   readonly patches: Uint8Array | undefined
   readonly hasCalledOut: boolean
-  /** It has used an ID of its context, which an outside service may know now. */
+  /** The method has used `callId`, `idempotencyKey` or `randomUUID`, so an outside service may know that ID now. */
   readonly hasUsedId?: boolean
 }
 
@@ -101,27 +97,29 @@ export interface Done {
 export type Outcome = Done | { readonly error: ErrorFrame }
 
 export interface Executor {
-  /** The encoded state that the constructor has set. Stored states get their missing fields from it. */
+  /** The encoded state that the constructor has set. A stored state gets its missing fields from `initial`. */
   readonly initial: Uint8Array
   /**
    * Gives the object its first state. `isInitial`: the state from its constructor. Call it once, before any work.
    * Rejects with UnfitState if the class cannot use the state, or with ExecutorLost.
    */
   begin(version: Version, isInitial: boolean): Promise<void>
-  /** Replaces the object by a new one with this state [failure-discards-object]. Rejects like the opening and `begin`. */
+  /**
+   * After a failed call, makes a new object with this state [failure-discards-object]. Rejects like the constructor or `begin`.
+   */
   renew(version: Version): Promise<void>
-  /** Its thread is busy with code that has run for a while. */
+  /** The executor's worker thread has been busy with code of the app for a while. */
   readonly isComputing?: boolean
   /**
-   * Returns at once if the method returns no promise. Throws or rejects only with ExecutorLost, or for a read with
-   * RunAgain. Such a run can also be lost alone, with the thread in which it ran.
+   * Returns synchronously if the method returns no promise. Throws or rejects only with ExecutorLost, or for a read with
+   * RunAgain. A read in a thread of its own can also be lost with that thread, while the executor lives on.
    */
   run(work: Invocation): Outcome | Promise<Outcome>
-  /** A write has ignored its cancellation, and its end is recorded. If it still computes, the executor is lost. */
+  /** A write has ignored its cancellation, and was recorded as ended. If its code still computes, the executor is lost. */
   dropped?(): void
   /** A record has changed the state. */
   changed(version: Version, patches: Uint8Array): void
-  /** A record was made, or the object is about to end. Only the mesh's own classes are notified (reserved.ts). */
+  /** Calls `CHANGED` (reserved.ts) of a built-in actor: after a record, or with `isEnding` before the object ends. */
   notify(isEnding: boolean): void
   /** Throws ExecutorLost if the executor was lost. */
   check(): void
@@ -134,13 +132,13 @@ export interface ExecutorInit {
   readonly context: Context
   /** Encoded arguments of the constructor; empty for none. */
   readonly init: Uint8Array
-  /** The work for which the object is made, if that is not the start of its actor. */
+  /** The work that is blamed if the constructor crashes the host. Default: the start of the actor. */
   readonly origin?: Origin
-  /** Aborted if the executor is no longer needed, whatever it is doing. */
+  /** Aborted when the executor is no longer needed, even if the constructor is still running. */
   readonly signal: AbortSignal | undefined
   /**
-   * The executor was lost [executor-fails-alone], perhaps before it was opened. Never called after `end`. `wasCancelled`: it
-   * was ended to stop cancelled work, which is no failure.
+   * Reports the loss of the executor [executor-fails-alone], perhaps before it was opened, but never after `end`. `wasCancelled`:
+   * the thread was ended to stop cancelled work, which does not count as a failure of the actor.
    */
   readonly lost: (executor: Executor, cause: string, wasCancelled: boolean) => void
   /** Reports an error of the object's code that nobody has caught, perhaps long after its end (stray-errors.ts). */
@@ -160,5 +158,5 @@ export class RunAgain extends Error {
   override name = 'RunAgain'
 }
 
-/** Twice the default time-out of a call, because a start may call other actors that are being restored. */
+/** The limit for an actor's start: twice a call's default time-out, because a start may call actors that are being restored. */
 export const ACTIVATE_MS = 60_000

@@ -1,11 +1,10 @@
-// One object of a user's class. It gets its context, and `this.state` leads to the draft of the running call.
+// Makes one object of an actor class. The object gets its context, and its `this.state` leads to the draft of the running call.
 
 import { createHash } from 'node:crypto'
 import { types } from 'node:util'
 import { checkUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import type { ActorContext, AnyActor } from '../../api/actor.ts'
-import { construct } from '../../api/actor.ts'
+import { type ActorContext, type AnyActor, construct } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
 import { isObject } from '../draft/diff.ts'
@@ -26,9 +25,8 @@ export function makeInstance(info: TypeInfo, context: ActorContext, make: () => 
   const actor: AnyActor = construct(context, make)
   if (info.ownState) return { actor, initial: () => ownInitial(info.name, actor) }
   const initial: unknown = Object.hasOwn(actor, 'state') && actor.state !== undefined ? actor.state : {}
-  if (typeof initial !== 'object' || initial === null) {
+  if (!isObject(initial))
     throw new StateError(`the state of ${info.name} starts as ${String(initial)}, but must be an object`)
-  }
   refuseAliases(info.name, actor, initial)
   withState(actor)
   for (const method of info.transactions) guard(actor, method)
@@ -49,7 +47,7 @@ function refuseAliases(type: string, actor: AnyActor, initial: object): void {
   const inner = fields.flatMap(([name, field]) =>
     objectsIn(field).map(([key, member]) => [`${name}.${key}`, member] as const),
   )
-  // A frozen object, such as a reference or a constant, is the same in both places for good.
+  // A frozen object, such as a reference or a constant, cannot change, so sharing it with the state is harmless.
   const [alias] = [...fields, ...inner].find(([, value]) => parts.has(value) && !Object.isFrozen(value)) ?? []
   if (alias !== undefined)
     throw new StateError(
@@ -57,7 +55,7 @@ function refuseAliases(type: string, actor: AnyActor, initial: object): void {
     )
 }
 
-/** The properties that have objects. It runs no getter and no trap, and leaves out the items of lists. */
+/** The properties whose values are objects. Runs no getter and no trap, and leaves out the items of lists. */
 function objectsIn(holder: object): (readonly [name: string, value: object])[] {
   if (types.isProxy(holder) || Array.isArray(holder) || ArrayBuffer.isView(holder)) return []
   return Object.keys(holder).flatMap((name) => {
@@ -66,7 +64,7 @@ function objectsIn(holder: object): (readonly [name: string, value: object])[] {
   })
 }
 
-/** `this.give()` is an ordinary function call, which could not undo anything. So it needs a transaction around it. */
+/** Makes `this.give()` throw outside of a transaction: a plain function call would run that transactional method without one. */
 function guard(actor: AnyActor, method: string): void {
   const code = Reflect.get(actor, method) as (...args: unknown[]) => unknown
   const value = (...args: unknown[]): unknown => {
@@ -79,7 +77,7 @@ function guard(actor: AnyActor, method: string): void {
   Object.defineProperty(actor, method, { value, configurable: true, writable: true })
 }
 
-/** Shared by all objects, to save memory. */
+/** The descriptor of `this.state`, shared by all objects to save memory. */
 const STATE = {
   configurable: false,
   enumerable: true,
@@ -101,7 +99,7 @@ export function signalOf(context: ActorContext): AbortSignal {
 
 type IdName = 'callId' | 'idempotencyKey' | 'randomUUID'
 
-/** For `this.context`: 32 hex digits that are the same wherever the work runs [seed-outlasts-restore]. */
+/** An ID for `this.context`: 32 hex digits that follow from the call's seed, so a rerun gets the same [seed-outlasts-restore]. */
 export function idOf(context: ActorContext, meshId: string, wanted: IdName): string {
   const scope = scopeOf(context, wanted)
   if (wanted !== 'randomUUID') scope.supervisor?.check(wanted)
@@ -131,7 +129,7 @@ function scopeOf(context: ActorContext, wanted: 'signal' | 'time' | IdName): Cal
 }
 
 function draftOf(actor: AnyActor): Draft {
-  // A loop may come here for each number. Reading `actor.context` would take as long as all the rest.
+  // A hot loop reads `this.state` for each item. So try the current scope first: `actor.context` would double the cost.
   const current = currentScope()
   const scope = current?.owner === actor ? current : callOf(actor.context)
   if (scope?.draft instanceof Draft) return scope.draft

@@ -1,16 +1,23 @@
 // The executor in this thread. It has an object of the class, and runs each method on a draft of the state.
+// `RunCheckpoints` is the method's side of `await this.checkpoint()`; activation/progress.ts has the host's side.
+//
+// - [checkpoint-follows-calls] A checkpoint waits until the method has the answers to all its writes, and has had the chance
+//   to put them into the state. A rerun could not tell whether a call that was still under way belongs before the checkpoint.
 
 import { decodeArguments } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { AnyActor, AnyRef } from '../../api/actor.ts'
 import { UnknownMethodError } from '../../api/errors.ts'
 import type { Origin, Strayed } from '../../api/running-call.ts'
 import type { Clock } from '../../ports/ports.ts'
+import { sleep } from '../../ports/timing.ts'
 import { runAppCode, startOf } from '../call/app-code.ts'
 import { passedOn } from '../call/call-errors.ts'
 import { CallScope, type CallState, OWN_REF } from '../call/scope.ts'
+import { isObject } from '../draft/diff.ts'
 import { Draft, encodeResult } from '../draft/draft.ts'
 import { lasting } from '../draft/draft-part.ts'
 import { Footprint } from '../draft/footprint.ts'
@@ -33,10 +40,9 @@ import { type Instance, makeInstance } from './instance.ts'
 import { explain, refuseChange, tooLarge } from './method-errors.ts'
 import { closeCall, openCall } from './open-calls.ts'
 import { loadOwn, OwnCallState } from './own-state.ts'
-import { RunCheckpoints } from './run-checkpoints.ts'
 
 /** Limits that all executors of a peer share. */
-export interface ExecutorLimits {
+interface ExecutorLimits {
   readonly maxBytes: number
   readonly makeRef: MakeRef
   readonly clock: Clock
@@ -44,7 +50,7 @@ export interface ExecutorLimits {
 
 export interface LocalExecutorInit extends Omit<ExecutorInit, 'lost' | 'signal'> {
   readonly limits: ExecutorLimits
-  /** Replaces the constructor. */
+  /** An object that exists already. If given, the executor does not run the constructor. */
   readonly instance?: Instance | undefined
 }
 
@@ -59,10 +65,9 @@ export class LocalExecutor implements Executor {
   readonly #limits: ExecutorLimits
   readonly #strayed: Strayed
   #instance: AnyActor
-  /** Made on demand. */
   #extensions: Map<ExtensionType, Extension> | undefined
   #unknown: UnknownFields | undefined
-  /** For the runs that have asked for a checkpoint. Made on demand. */
+  /** An entry for each running call that has asked for a checkpoint. Made on demand. */
   #checkpoints: Map<CallScope, RunCheckpoints> | undefined
   #isOver = false
 
@@ -75,7 +80,7 @@ export class LocalExecutor implements Executor {
     this.#strayed = init.strayed
     const { actor, initial } = init.instance ?? this.#asStart(() => this.#make(this.#context), init.origin)
     this.#instance = actor
-    this.initial = kept(this.#asStart(initial, init.origin)) // runs getState
+    this.initial = kept(this.#asStart(initial, init.origin)) // `initial` may run the app's `getState`.
   }
 
   async begin({ copy, fields }: Version, isInitial: boolean): Promise<void> {
@@ -99,7 +104,7 @@ export class LocalExecutor implements Executor {
       const returned = scope.run(() => (extension ? extension.call(work, values) : this.#call(work, values)))
       if (!isPromise(returned)) return this.#returned(work, scope, draft, returned)
       if (work.ifAsync !== undefined) {
-        returned.then(undefined, () => {}) // nobody waits for it
+        returned.then(undefined, () => {}) // Nobody awaits the promise, so a rejection would be unhandled.
         throw new UnknownMethodError(work.ifAsync)
       }
       work.detach?.()
@@ -154,8 +159,9 @@ export class LocalExecutor implements Executor {
     const result = kind === 'hook' || isValue ? NOTHING : draft.encodeResult(returned)
     if (result.length > maxBytes) throw tooLarge('result', result.length, maxBytes)
     this.#close(scope)
-    const patches = this.#info.ownState ? runAppCode(scope, () => draft.finish()) : draft.finish() // runs getState
-    if (kind === 'read' || kind === 'tracked') refuseChange(this.#info, method, patches)
+    // With `ownState`, `finish` runs the app's `getState`, whose stray errors belong to this call.
+    const patches = this.#info.ownState ? runAppCode(scope, () => draft.finish()) : draft.finish()
+    if (isRead(kind)) refuseChange(this.#info, method, patches)
     this.#withinLimit(patches)
     const { hasCalledOut } = scope
     if (!isValue) return { result, patches, hasCalledOut, hasUsedId: scope.drawn !== undefined }
@@ -163,11 +169,9 @@ export class LocalExecutor implements Executor {
   }
 
   #threw({ method }: Invocation, scope: CallScope, draft: CallState, error: unknown): Outcome {
-    const frame = this.#thrown(
-      method,
-      scope.bypass?.error(error) ?? scope.supervisor?.explain(error) ?? error,
-    )
-    draft.discard() // comes last, because the error may contain a part of the state
+    const reported = scope.bypass?.error(error) ?? scope.supervisor?.explain(error) ?? error
+    const frame = this.#thrown(method, reported)
+    draft.discard() // After `#thrown`, because the error may contain views of the draft.
     this.#close(scope)
     return { error: frame }
   }
@@ -184,6 +188,7 @@ export class LocalExecutor implements Executor {
   check(): void {
     if (this.#isOver) throw new ExecutorLost('its object is over')
   }
+
   end(): void {
     this.#isOver = true
   }
@@ -193,7 +198,7 @@ export class LocalExecutor implements Executor {
     return makeInstance(this.#info, context, () => new this.#info.type(...args))
   }
 
-  /** For the references that the object is given. `maker`: the call in whose arguments they are. */
+  /** Decodes references as this actor's own. `maker`: the call that has them among its arguments. */
   #makeRef(maker?: CallScope): MakeRef {
     return (referent) => this.#context[OWN_REF](this.#limits.makeRef(referent) as AnyRef, maker)
   }
@@ -217,7 +222,7 @@ export class LocalExecutor implements Executor {
     const scope = new CallScope(init, this.#instance, draft, this.#strayed, this.#originOf(work))
     if (draft instanceof Draft) {
       draft.call = scope
-      draft.isRead = kind === 'read' || kind === 'tracked'
+      draft.isRead = isRead(kind)
     }
     if (kind === 'write' || kind === 'hook') scope.checkpointer = this
     if (kind !== 'stateless') openCall({ scope, kind, base: base.copy })
@@ -225,30 +230,16 @@ export class LocalExecutor implements Executor {
   }
 
   #draft({ base: { copy }, kind, method }: Invocation): CallState {
-    const unknown = this.#unknown
-    return this.#info.ownState
-      ? new OwnCallState(
-          this.#info.name,
-          this.#instance,
-          copy,
-          kind === 'read' || kind === 'tracked',
-          unknown,
-        )
-      : new Draft(
-          copy,
-          kind === 'tracked' && !this.#info.volatile.has(method) ? new Footprint() : undefined,
-          unknown,
-        )
-  }
-
-  /** Turns an error that is thrown synchronously into a rejection. */
-  async #callLater(call: () => unknown): Promise<unknown> {
-    return call()
+    const { name, ownState, volatile } = this.#info
+    if (ownState) return new OwnCallState(name, this.#instance, copy, isRead(kind), this.#unknown)
+    const reads = kind === 'tracked' && !volatile.has(method) ? new Footprint() : undefined
+    return new Draft(copy, reads, this.#unknown)
   }
 
   #call({ kind, method }: Invocation, values: unknown[]): unknown {
     const call = (this.#instance as unknown as Methods)[method]
-    if (kind === 'hook') return this.#callLater(() => call?.apply(this.#instance, values))
+    // `async`, so that a hook always gives a promise, even if it throws synchronously.
+    if (kind === 'hook') return (async () => call?.apply(this.#instance, values))()
     if (call === undefined)
       throw new UnknownMethodError(
         `${this.#info.name} has no method ${JSON.stringify(method)} any more, but an alarm calls it. Add it again, and the alarm runs. Or drop its dead letter, and end a repeating one with this.schedule.cancel(id)`,
@@ -275,10 +266,54 @@ export class LocalExecutor implements Executor {
   }
 }
 
+/** The checkpoints of one running call: chooses the moment for each, and takes the change of the state so far. */
+class RunCheckpoints {
+  readonly #scope: CallScope
+  readonly #clock: Clock
+  readonly #changeSoFar: () => Uint8Array | undefined
+  /** Serialises checkpoints: branches of a method may ask at once, and each patch has to follow from the record before it. */
+  #last: Promise<unknown> = Promise.resolve()
+  #saving: Promise<void> | undefined
+  #isOver = false
+
+  constructor(scope: CallScope, clock: Clock, changeSoFar: () => Uint8Array | undefined) {
+    this.#scope = scope
+    this.#clock = clock
+    this.#changeSoFar = changeSoFar
+  }
+
+  request(): Promise<void> {
+    const saved = this.#last.then(() => this.#save())
+    this.#last = saved.catch(() => {})
+    return saved
+  }
+
+  recorded(copy: StateCopy): void {
+    this.#scope.draft?.saved?.(copy)
+  }
+
+  /** Call this when the method has ended. Waits for a checkpoint that is being stored; later requests never settle. */
+  async end(): Promise<void> {
+    this.#isOver = true
+    await this.#saving?.catch(() => {})
+  }
+
+  async #save(): Promise<void> {
+    const scope = this.#scope
+    await scope.writesAnswered(() => sleep(this.#clock, 0)) // [checkpoint-follows-calls]
+    // The method has ended meanwhile. Never settle: the branch must not continue as if saved, and nobody would catch an error.
+    if (this.#isOver || !scope.open) return new Promise(() => {})
+    this.#saving = scope.save(this.#changeSoFar())
+    await this.#saving
+  }
+}
+
 const NOTHING = new Uint8Array()
 const NO_STATE: CallState = { encodeResult, finish: () => undefined, discard: () => {} }
 
+const isRead = (kind: Invocation['kind']): boolean => kind === 'read' || kind === 'tracked'
+
 /** Whether `await` would wait for the value. */
 const isPromise = (value: unknown): value is PromiseLike<unknown> =>
-  ((typeof value === 'object' && value !== null) || typeof value === 'function') &&
+  (isObject(value) || typeof value === 'function') &&
   typeof (value as { readonly then?: unknown }).then === 'function'

@@ -13,7 +13,7 @@ export function refuseChange(info: TypeInfo, method: string, patches: Uint8Array
   )
 }
 
-/** Adds advice for the user to an error that only says where and what. */
+/** Replaces a low-level error of the engine or the encoder by one that names the method and says what to do. */
 export function explain(info: TypeInfo, method: string, error: unknown): unknown {
   if (isA(error, DOMException) && error.name === 'DataCloneError' && error.message.includes(VIEW_NAME))
     return new StateError(

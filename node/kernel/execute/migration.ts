@@ -1,5 +1,5 @@
-// Converts one stored state for another release of its class. Nothing here stores anything: an owner does that with the
-// result (activation/converter.ts), and a check before a deployment only looks at it.
+// Converts one stored state for another release of its class. Nothing here stores anything: an owner stores the result
+// (activation/converter.ts), and a check before a deployment only inspects it.
 //
 // - [migration-makes-no-nan] A migration fails if it makes NaN of a state that had none. That is what arithmetic on a missing
 //   field gives, and once it is stored, the old value is gone.
@@ -8,8 +8,9 @@ import { types } from 'node:util'
 import { decodeArguments, decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Stored } from '../../../checkpoint/records/replay.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
-import { pathTo } from '../draft/diff.ts'
+import { isObject, pathTo } from '../draft/diff.ts'
 import { Shield } from '../draft/inherited.ts'
 import { fieldsAfter, hasFields, withNewFields } from '../draft/new-fields.ts'
 import { textOf } from '../messages/remote-error.ts'
@@ -17,18 +18,15 @@ import type { TypeInfo } from '../type/type-info.ts'
 
 export type { Stored }
 
-/**
- * The start fails until another version of the class runs here, or its module can be loaded. The actor does not end
- * because of that.
- */
+/** The class cannot use the stored state, or cannot be loaded. The actor lives on, but cannot start until that is mended. */
 export class UnfitState extends Error {
   override name = 'UnfitState'
 }
 
-/** The state is not converted during the first pause of its actor's quarantine. Usually it is sound, and fits afterwards. */
+/** The actor is in its first quarantine, so no conversion was tried. The state is usually sound, and fits afterwards. */
 export class SuspectedState extends UnfitState {}
 
-/** Among the fields of a state that a feed has passed over [skipped-state-returns]. No path looks like it. */
+/** An entry of `fields` that marks a state which a feed has skipped [skipped-state-returns]. No JSON pointer looks like it. */
 export const SKIPPED = '!'
 
 /** All steps of a conversion. `construct` resolves with the initial state for these arguments. Rejects with UnfitState. */
@@ -45,13 +43,13 @@ export async function inPresentShape(
   return completed(info, stored, migrated, initial)
 }
 
-/** For a constructor that has thrown. */
+/** Advice to append to the error of a constructor that has got stored arguments; otherwise empty. */
 export const adviceForArguments = ({ init }: Pick<Stored, 'init'>): string =>
   init?.length
     ? '. It has got the stored arguments. If it takes others now, raise the version, and change them in static migrate(state, fromVersion, args)'
     : ''
 
-/** The step before the constructor. Returns the same object if nothing changes. Throws UnfitState. */
+/** The step before the constructor: runs `migrate`. Returns `marked` itself if nothing changes. Throws UnfitState. */
 export function inCurrentVersion(
   { name, version, type }: TypeInfo,
   marked: Stored,
@@ -66,19 +64,21 @@ export function inCurrentVersion(
     throw new UnfitState(
       `its state has version ${from} of ${name}, but this peer has version ${version}. Start this peer with the newer class`,
     )
-  if (type.migrate === undefined)
+  const migrate = type.migrate?.bind(type)
+  if (migrate === undefined)
     throw new UnfitState(
       `its state has version ${from} of ${name}, but the class has version ${version} and no static migrate(state, fromVersion). Add one`,
     )
   try {
-    return converted(stored, version, makeRef, (state, args) => type.migrate!(state, from, args))
+    return converted(stored, version, makeRef, (state, args) => migrate(state, from, args))
   } catch (error) {
     throw new UnfitState(`${name}.migrate failed for a state of version ${from}: ${textOf(error)}`)
   }
 }
 
-/** The step after the constructor, which has made `initial`. Returns `stored` itself if nothing changes. Throws UnfitState. */
+/** The step after the constructor: adds the new fields of `initial`. Returns `stored` if nothing changes. Throws UnfitState. */
 export function completed(info: TypeInfo, stored: Stored, migrated: Stored, initial: object): Stored {
+  invariant(migrated.version === info.version, 'a state is migrated before it gets new fields')
   const filled = withNewFields(migrated, initial)
   const refusal = stored.version === info.version ? undefined : whySchemaRefuses(info, filled.state)
   if (refusal !== undefined)
@@ -86,22 +86,24 @@ export function completed(info: TypeInfo, stored: Stored, migrated: Stored, init
   return filled === stored ? stored : { ...filled, init: migrated.init }
 }
 
-/** For a rollback. Throws UnfitState. */
+/** Converts the state to the older version `to` with the class's `downgrade`, for a rollback. Throws UnfitState. */
 export function inOlderVersion(info: TypeInfo, stored: Stored, to: number, makeRef: MakeRef): Stored {
   const current = inCurrentVersion(info, stored, makeRef)
+  const downgrade = info.type.downgrade?.bind(info.type)
+  if (downgrade === undefined) throw new UnfitState(`${info.name} has no static downgrade. Add one`)
   try {
-    return converted(current, to, makeRef, (state, args) => info.type.downgrade!(state, to, args))
+    return converted(current, to, makeRef, (state, args) => downgrade(state, to, args))
   } catch (error) {
     throw new UnfitState(`${info.name}.downgrade failed for version ${to}: ${textOf(error)}`)
   }
 }
 
-/** Undefined if the class has no schema, or that accepts the state. What the schema makes of the state is not used. */
+/** Undefined if the class has no schema, or the schema accepts the state. The schema's output value is ignored. */
 export function whySchemaRefuses({ name, type }: TypeInfo, state: object): string | undefined {
   try {
     const result = type.schema?.['~standard'].validate(state)
     if (types.isPromise(result)) {
-      result.catch(() => {}) // Nobody waits for it.
+      result.catch(() => {}) // Nobody awaits the promise, so a rejection would be unhandled.
       return `${name}.schema has thrown, or is asynchronous. It must judge a state at once`
     }
     const [issue] = (result as Awaited<typeof result>)?.issues ?? []
@@ -120,21 +122,20 @@ function converted(
   convert: (state: unknown, args: unknown[]) => unknown,
 ): Stored {
   const args = stored.init?.length ? (decodeArguments(stored.init, makeRef) as unknown[]) : []
-  const shield = new Shield() // Users have chosen the stored keys, too.
+  const shield = new Shield() // Users may have chosen the stored keys, so `convert` needs [keys-stay-in-state], too.
   let next: unknown
   try {
     next = convert(shield.cover(decodeUser(encode(stored.state), makeRef)), args)
   } finally {
     shield.lift()
   }
-  if (typeof next !== 'object' || next === null || types.isPromise(next))
+  if (!isObject(next) || types.isPromise(next))
     throw new TypeError(
       `it returned ${types.isPromise(next) ? 'a promise' : String(next)}, but must return the state, an object, at once`,
     )
   const state = decodeUser(encodeUser(next, 'state'), makeRef) as object
   const broken = placeOfNaN(state)
   if (broken !== undefined && placeOfNaN(stored.state) === undefined)
-    // [migration-makes-no-nan]
     throw new RangeError(
       `it has made ${broken('state')} NaN. The old state may lack a field: give that a default, as in state.price ?? 0`,
     )
@@ -142,7 +143,7 @@ function converted(
   return { state, version, fields: fieldsAfter(stored, state), init }
 }
 
-/** If the value has NaN or an invalid date: a function from its own path to the path of that. */
+/** If `value` contains NaN or an invalid date: a function that extends the path of `value` to the path of that member. */
 function placeOfNaN(value: unknown): ((path: string) => string) | undefined {
   if (Number.isNaN(types.isDate(value) ? value.getTime() : value)) return (path) => path
   const isTable = value instanceof Map || value instanceof Set || Array.isArray(value)

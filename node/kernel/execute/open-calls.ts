@@ -21,14 +21,14 @@ import { Draft } from '../draft/draft.ts'
 interface OpenCall {
   readonly scope: CallScope
   readonly kind: 'write' | 'read' | 'tracked' | 'hook'
-  /** The state on which it began. */
+  /** The `StateCopy` on which the call began. */
   readonly base: object
 }
 
-/** By the context of their object. Idle objects have no entry, because a host may have very many. */
+/** The running calls of each object, by its context. Idle objects have no entry, because a host may have very many. */
 const open = new WeakMap<ActorContext, readonly OpenCall[]>()
-/** Calls that a callback has just reached. What it changes must not lock out the rest of it [reads-are-isolated]. */
-const reached = new WeakSet<CallScope>()
+/** The calls that a callback has joined in this microtask. Its own first change must not make its next access ambiguous. */
+const joinedByCallback = new WeakSet<CallScope>()
 
 const contextOf = (scope: CallScope): ActorContext => (scope.owner as AnyActor).context
 const writes = ({ kind }: OpenCall): boolean => kind === 'write' || kind === 'hook'
@@ -46,22 +46,22 @@ export function closeCall(scope: CallScope): void {
   else open.set(context, others)
 }
 
-/** The call of the object with that context, if the asynchronous context names one. */
+/** The running call of the object with this `context`, if the asynchronous context names such a call. */
 export function namedCall(context: ActorContext): CallScope | undefined {
   const scope = currentScope()
   return scope !== undefined && contextOf(scope) === context ? scope : undefined
 }
 
 /**
- * The way of the requests through one of an object's references, indexes or stores. `maker` is the call that has got it. An
- * object may keep a reference for later calls, so a call that the asynchronous context names comes first.
+ * Decides to which call a request through a reference, an index or the key-value store belongs. `maker` is the call that has got
+ * the reference. An object may keep a reference for later calls, so the call in the asynchronous context comes first.
  */
 export const throughCall = (context: ActorContext, maker: CallScope | undefined): Through =>
   through((start, awaited) => {
     const named = namedCall(context)
     const openMaker = maker?.open && !maker.supervisor?.isLasting ? maker : undefined
     if (named && openMaker && named.transaction !== openMaker.transaction) throw unclear(context)
-    // A call of the actor itself waits its turn: that is how callbacks of no method reach the state.
+    // A call to the actor itself queues like any other. That is how a callback outside of all methods reaches the state.
     const waitsItsTurn = awaited === context.key && !openMaker?.transaction
     const call = named ?? (waitsItsTurn ? undefined : (openMaker ?? callOfStrayRequest(context, maker)))
     if (call?.bypass) call.bypass.hasJoined = true
@@ -90,31 +90,28 @@ const unclear = ({ key }: ActorContext): StateError =>
     `${key} takes part in a transaction, and it is not clear whether this request belongs to that. Get the reference from this.context in the method that uses it, outside of callbacks, and do not keep it in a field. A callback of no method can await a call of its own actor, which does the work`,
   )
 
-/**
- * The call of that object to which the running code belongs. Throws StateError if there are several
- * [reads-are-isolated].
- */
+/** The call of the object to which the running code belongs. Throws StateError if that is ambiguous [reads-are-isolated]. */
 export const callOf = (context: ActorContext): CallScope | undefined =>
   namedCall(context) ?? callOfCallback(context)
 
 function callOfCallback(context: ActorContext): CallScope | undefined {
   const calls = candidates(context)
   const call = calls.find(writes) ?? calls.at(-1)
-  if (call === undefined || calls.length === 1 || reached.has(call.scope)) return call?.scope
+  if (call === undefined || calls.length === 1 || joinedByCallback.has(call.scope)) return call?.scope
   const { scope, base } = call
   const isChanged = scope.draft instanceof Draft && scope.draft.isChanged
   if (isChanged || calls.some((other) => other.base !== base))
     throw new StateError(
       `a callback used ${context.key} while several of its calls run that see different states. Turn the callback into a promise, and use the state after awaiting it. Or pass AsyncResource.bind(callback), from node:async_hooks`,
     )
-  reached.add(scope)
-  queueMicrotask(() => reached.delete(scope))
+  joinedByCallback.add(scope)
+  queueMicrotask(() => joinedByCallback.delete(scope))
   return scope
 }
 
 function candidates(context: ActorContext): readonly OpenCall[] {
   const calls = open.get(context) ?? []
-  const isOwnContext = calls[0]?.scope.strayed === currentStrayed() // Each object has its own handler.
-  if (isOwnContext && !isSharable()) return [] // [ended-call-has-no-state]
+  const isOwnContext = calls[0]?.scope.strayed === currentStrayed() // `strayed` identifies the object whose code is running.
+  if (isOwnContext && !isSharable()) return [] // A leftover of an ended call joins no later one [ended-call-has-no-state].
   return calls
 }

@@ -12,10 +12,11 @@ import { types } from 'node:util'
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import type { AnyActor, OwnState } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
 import type { CallState } from '../call/scope.ts'
-import { difference, encodePatch } from '../draft/diff.ts'
+import { difference, encodePatch, isObject } from '../draft/diff.ts'
 import type { UnknownFields } from '../draft/unknown-fields.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { UnfitState } from './migration.ts'
@@ -23,8 +24,8 @@ import { UnfitState } from './migration.ts'
 type OwnStateActor = AnyActor & OwnState<unknown>
 
 /**
- * What `getState` gave after `loadState`, if that is not the stored state: another release may have had other fields, or
- * another order. That is no change by a read, so reads are compared with this until the first write.
+ * What `getState` returned right after `loadState`, if that differs from the stored state (another release may have had other
+ * fields, or another order). Until the first write, reads are compared with this value, or they would fail as changes.
  */
 const asLoaded = new WeakMap<AnyActor, unknown>()
 
@@ -32,7 +33,7 @@ const asLoaded = new WeakMap<AnyActor, unknown>()
 export class OwnCallState implements CallState {
   readonly #type: string
   readonly #actor: OwnStateActor
-  /** Not held, because no other call changes it before this one counts [own-state-is-exclusive]. */
+  /** Needs no `hold`, because no other call changes the state before this one is recorded [own-state-is-exclusive]. */
   #base: StateCopy
   readonly #isRead: boolean
   readonly #unknown: UnknownFields | undefined
@@ -50,6 +51,7 @@ export class OwnCallState implements CallState {
   }
 
   saved(copy: StateCopy): void {
+    invariant(!this.#isRead, 'a read takes no checkpoint')
     this.#base = copy
   }
 
@@ -66,19 +68,19 @@ export class OwnCallState implements CallState {
   }
 
   discard(): void {
-    // The changes of the call go with its object [failure-discards-object].
+    // Nothing to undo: the changes are in the object's fields, and the object is discarded [failure-discards-object].
   }
 }
 
-/** The encoded first state of a new object. */
 export const ownInitial = (type: string, actor: AnyActor): Uint8Array =>
   encodeUser(stateOf(type, actor as OwnStateActor), 'state')
 
-/** Throws UnfitState. */
+/** Gives a stored state to the object's `loadState`. Throws UnfitState. */
 export function loadOwn(type: string, actor: AnyActor, state: object, makeRef: MakeRef): void {
   const own = actor as OwnStateActor
   try {
-    loadAtOnce(own, decodeUser(encode(state), makeRef)) // [own-state-is-diffed]
+    // A copy: the object must not share the log's state [own-state-is-diffed].
+    loadAtOnce(own, decodeUser(encode(state), makeRef))
   } catch (error) {
     throw new UnfitState(`${type}.loadState failed: ${textOf(error)}`)
   }
@@ -97,13 +99,11 @@ function loadAtOnce(actor: OwnStateActor, state: unknown): void {
   throw new TypeError('it returned a promise. Load the state at once, and do asynchronous work in onActivate')
 }
 
-/** Checks that the state is an object. */
+/** Runs `getState`. Throws StateError unless that returns an object synchronously. */
 function stateOf(type: string, actor: OwnStateActor): object {
   const value: unknown = actor.getState()
-  if (typeof value !== 'object' || value === null || types.isPromise(value)) {
-    if (types.isPromise(value)) value.catch(() => {})
-    const what = types.isPromise(value) ? 'a promise' : String(value)
-    throw new StateError(`${type}.getState() gave ${what}: return the state, an object, at once`)
-  }
-  return value
+  if (types.isPromise(value)) value.catch(() => {})
+  else if (isObject(value)) return value
+  const what = types.isPromise(value) ? 'a promise' : String(value)
+  throw new StateError(`${type}.getState() gave ${what}: return the state, an object, at once`)
 }

@@ -24,10 +24,10 @@ import {
   UnfitState,
 } from './migration.ts'
 
-/** Runs the constructor with these encoded arguments, as for a stand-in, and resolves with the state that it has set. */
+/** Runs the constructor with these encoded arguments on a throw-away object, and resolves with the initial state. */
 export type Construct = (info: TypeInfo, origin: Origin, args: Uint8Array) => Promise<object>
 
-export interface ShapesInit {
+interface ShapesInit {
   readonly makeRef: MakeRef
   readonly construct: Construct
   /** The number of lost hosts for which the actor's start is blamed. */
@@ -38,14 +38,14 @@ export interface ShapesInit {
 
 export const QUARANTINED = 'its start is quarantined'
 
-/** For a start that is blamed for `lost` hosts, which are at least `MOST_LOST`. */
+/** The error for a state whose actor's start is blamed for `lost` crashed hosts. `lost` is at least `MOST_LOST`. */
 export const quarantinedState = (lost: number, why = QUARANTINED): UnfitState =>
   lost < RELAPSED_LOST ? new SuspectedState(why) : new UnfitState(why)
 
 interface Shape {
-  /** Of the first object's fields. It never changes, because another one would begin another pass. */
+  /** The hash of the first object's fields. It never changes, because a new digest would start another pass over all states. */
   readonly digest: string
-  /** The fields that every object has had so far. Others follow from its arguments, or from chance. */
+  /** The fields that every object has had so far. Any other field depends on the constructor's arguments, or on chance. */
   readonly common: readonly string[]
 }
 
@@ -57,7 +57,7 @@ export class Shapes {
     this.#init = init
   }
 
-  /** Undefined until an object was made here. */
+  /** Undefined until this peer has made an object of the class. */
   digestOf({ type }: TypeInfo): string | undefined {
     return this.#known.get(type)?.digest
   }
@@ -71,7 +71,7 @@ export class Shapes {
     return fields
   }
 
-  /** Learns from the constructor of that actor. Its state is converted only if the arguments have to be. Never rejects. */
+  /** Learns the shape by running this actor's constructor. Migrates only if the actor has stored arguments. Never rejects. */
   async learnFrom(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<void> {
     const given = stored.init === undefined ? { ...stored, version: info.version } : stored
     await this.preview(info, actor, given).catch(() => {})
@@ -82,19 +82,19 @@ export class Shapes {
     const { fields } = stored
     const common = this.#known.get(type)?.common
     if (stored.version !== version || common === undefined || fields.includes(SKIPPED)) return false
-    // Usually they are in the same order.
+    // Fast path: `common` and `fields` are usually in the same order.
     if (common.every((path, n) => fields[n] === path)) return true
     const given = new Set(fields)
     return common.every((path) => given.has(path))
   }
 
-  /** What a conversion would store, or `stored` itself if that needs none. Rejects with UnfitState. */
+  /** The state that a conversion would store, or `stored` itself if it needs no conversion. Rejects with UnfitState. */
   async preview(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<Stored> {
     this.#refuseQuarantined(actor)
     return this.previewFor(info, startOf(actor), stored)
   }
 
-  /** The same as a part of work that has passed its own poison check. */
+  /** Like {@link preview}, but ignores a quarantine, because the work `origin` has passed its own poison check. */
   async previewFor(info: TypeInfo, origin: Origin, stored: Stored): Promise<Stored> {
     let declared: readonly string[] = []
     const construct = async (args: Uint8Array): Promise<object> => {
@@ -112,7 +112,7 @@ export class Shapes {
     return isOther ? next : stored
   }
 
-  /** Whether this class can use the state as it is. If its constructor fails here, only the version counts. */
+  /** Whether the class can use the state without a conversion. If the constructor fails here, only the version counts. */
   async canUse(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<boolean> {
     if (stored.version !== info.version) return false
     return this.fits(info, stored) || (await this.preview(info, actor, stored).catch(() => stored)) === stored
@@ -126,13 +126,13 @@ export class Shapes {
     )
   }
 
-  /** For other code of the class that only reads a stored state. `read` has to pass the attribution to `runAppCode`. */
+  /** For code that only reads a stored state, such as an index function. `read` has to give its argument to `runAppCode`. */
   reading<Result>(actor: ActorKey, read: (attribution: Attribution) => Result): Result | UnfitState {
     if (this.#init.lostWithStart(actor) >= RELAPSED_LOST) return new UnfitState(QUARANTINED) // [stored-state-is-a-start]
     return read(this.#attributed(startOf(actor)))
   }
 
-  /** [stored-state-is-a-start] */
+  /** A quarantined actor's code may crash this peer, so only its owner tries that code [stored-state-is-a-start]. */
   #refuseQuarantined(actor: ActorKey): void {
     const lost = this.#init.lostWithStart(actor)
     if (lost >= MOST_LOST) throw quarantinedState(lost)

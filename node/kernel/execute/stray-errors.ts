@@ -13,7 +13,7 @@ import { currentStrayed } from '../call/scope.ts'
 /** One for each open node and test mesh in this thread. */
 const watchers = new Set<object>()
 
-/** Watches until the returned function is called. The last one takes all listeners away. */
+/** Watches until the returned function is called. When the last watcher stops, all of our listeners are removed. */
 export function watchStrayErrors(): () => void {
   const unwatch = (): void => {
     if (watchers.delete(unwatch) && watchers.size === 0) listen('off')
@@ -28,20 +28,20 @@ function listen(how: 'on' | 'off'): void {
   surround()
 }
 
-/** Returns whether the error is an actor's. */
+/** Reports the error if an actor's code has caused it, and returns whether that is so. */
 function report(error: unknown): boolean {
   const strayed = currentStrayed()
-  // A logger that throws here would end the process.
+  // Through a promise, because a logger that throws inside this listener would end the process.
   if (strayed !== undefined) outside(async () => strayed(error)).catch(() => {})
   return strayed !== undefined
 }
 
 /**
- * A monitor changes nothing. It runs just before the listeners, so it can add one for this error alone
- * [app-errors-untouched].
+ * A monitor does not count as a handler, and runs just before the handlers. So it can add a handler for an actor's error alone,
+ * and the app's own errors still end the process [app-errors-untouched].
  */
 function hearUncaught(error: unknown): void {
-  surround() // The error may come from the app's listener for rejections, so that the one after it has not run.
+  surround() // If the app's listener for rejections has thrown, `surround` has not run after it, so our listeners are missing.
   if (report(error) && !process.hasUncaughtExceptionCaptureCallback())
     process.once('uncaughtException', () => {})
 }
@@ -64,7 +64,7 @@ function surround(): void {
     process.prependListener('unhandledRejection', hearRejection).on('unhandledRejection', surround)
 }
 
-/** Node.js announces a listener before it adds it, and rejections only after all microtasks. */
+/** `newListener` fires before the listener is added, so wait a microtask. Rejections are announced only after all microtasks. */
 function listenersChange(event: unknown, listener: object): void {
   if (event === 'unhandledRejection' && isOfApp(listener)) void Promise.resolve().then(surround)
 }

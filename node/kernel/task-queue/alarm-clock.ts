@@ -1,7 +1,7 @@
-// When each actor of this boot must be awake for its alarms. Only one number per actor is kept, so sleeping actors need
-// no object. The clock follows the wall clock, which may be set at any time, so it checks at least every {@link
-// LOOK_MS}. If the wall clock was set back, it wakes all actors, so that no interval waits for the difference
-// [alarms-follow-mesh-time]. For the actors in a cold segment, there is one number for all of them (host/waker.ts).
+// Wakes each actor of this host when its next alarm is due. Only one time per actor is kept, so a sleeping actor needs no object,
+// and the actors of a cold segment share one time (host/waker.ts). The wall clock may be set at any moment, so a timer reads it
+// at least every `CHECK_MS`. If the clock was set back, all actors are woken, or their intervals would pause for the difference
+// [alarms-follow-mesh-time].
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { STEP_MS } from '../../../mesh/membership/clocks.ts'
@@ -9,22 +9,22 @@ import type { Clock } from '../../ports/ports.ts'
 import { TimeHeap } from '../../scheduling/time-heap.ts'
 
 /** After the clock was set or the machine slept, alarms are late by at most this, plus the time until the clock has settled. */
-const LOOK_MS = 5000
+const CHECK_MS = 5000
 
 export class WakeUps<Key = ActorKey> {
   readonly #clock: Clock
   readonly #wake: (actor: Key, isSetBack: boolean) => void
   readonly #isHeld: (actor: Key) => boolean
   readonly #due = new Map<Key, number>()
-  /** The same by time, so that a look costs only what is due. It may have outdated entries, and lack held ones. */
+  /** `#due` by time, so that a check visits only due actors. May have outdated entries, and lacks held ones until `resume`. */
   #byTime = new TimeHeap<Key>()
-  /** Difference between wall-clock and monotonic time. */
+  /** Wall-clock minus monotonic time at the last check. It falls when the wall clock is set back. */
   #offset: number
   #timer: { cancel(): void } | undefined
-  /** When the timer will fire. */
+  /** The wall-clock time for which the timer is armed. Infinity: not armed. -Infinity: stopped. */
   #next = Number.POSITIVE_INFINITY
 
-  /** An actor is not woken while it `isHeld`, so those whose work has to wait take no memory, and need no timer. */
+  /** An actor is not woken while `isHeld` is true for it, so actors whose work has to wait need no object and no timer. */
   constructor(
     clock: Clock,
     wake: (actor: Key, isSetBack: boolean) => void,
@@ -41,7 +41,7 @@ export class WakeUps<Key = ActorKey> {
     return this.#due.size === 0 ? Number.POSITIVE_INFINITY : Math.max(this.#next, this.#clock.wall())
   }
 
-  /** Those that have an alarm. */
+  /** The actors that have a wake-up time. */
   keys(): Iterable<Key> {
     return this.#due.keys()
   }
@@ -57,7 +57,7 @@ export class WakeUps<Key = ActorKey> {
     if (at < this.#next && !this.#isHeld(actor)) this.#arm(at)
   }
 
-  /** Call it when `isHeld` may have ended. */
+  /** Call this when `isHeld` may have turned false, or the held actors are never woken. */
   resume(): void {
     this.#byTime = new TimeHeap(this.#due)
     if (this.#due.size > 0 && this.#next > 0) this.#arm(0)
@@ -71,12 +71,12 @@ export class WakeUps<Key = ActorKey> {
 
   #arm(at: number): void {
     this.#timer?.cancel()
-    const delay = Math.min(LOOK_MS, Math.max(0, at - this.#clock.wall()))
+    const delay = Math.min(CHECK_MS, Math.max(0, at - this.#clock.wall()))
     this.#next = at
-    this.#timer = this.#clock.setTimer(delay, () => this.#look())
+    this.#timer = this.#clock.setTimer(delay, () => this.#check())
   }
 
-  #look(): void {
+  #check(): void {
     const now = this.#clock.wall()
     const offset = now - this.#clock.now()
     const isSetBack = offset <= this.#offset - STEP_MS
@@ -86,7 +86,7 @@ export class WakeUps<Key = ActorKey> {
       const [actor, at] = first
       if (this.#due.get(actor) === at && !this.#isHeld(actor)) {
         if (at > now && !isSetBack) break
-        this.#due.delete(actor) // the actor will report its next alarm
+        this.#due.delete(actor) // Once awake, the actor sets its next time itself.
         due.push(actor)
       }
       this.#byTime.shift()

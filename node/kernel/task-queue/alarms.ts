@@ -37,28 +37,28 @@ import type { OpenNumbers } from './open-numbers.ts'
 import { nextTime } from './rhythm.ts'
 import type { TaskQueueServices } from './services.ts'
 
-export interface AlarmsInit {
+interface AlarmsInit {
   readonly services: TaskQueueServices
   readonly actor: ActorKey
   readonly incarnation: number
   readonly retry: RetryPolicy
   readonly log: ActorLog
   readonly open: OpenNumbers
-  /** Commits changes of the task queue, and reports them back like all others. */
+  /** Commits changes of the task queue through the runner. Resolves when the record is acknowledged. */
   readonly commit: (changes: readonly TaskQueueChange[]) => Promise<void>
   readonly confirm: () => Promise<void>
   /** Asks the host to wake the actor for what is due next. */
   readonly arm: () => void
   /**
-   * Runs the method when it has its turn. `isBegun`: not for the first time. An answer that is neither result nor error
-   * means that it did not run.
+   * Queues the alarm's method in the mailbox. `isBegun`: an earlier run has begun, perhaps at another owner. An answer that is
+   * neither a result nor an error means that the method did not run.
    */
   readonly run: (alarm: AlarmEntry, isBegun: boolean) => Promise<Answer>
 }
 
 export class Alarms {
   readonly #init: AlarmsInit
-  /** Runs that come again later, by number, with times of the wall clock. Other alarms go on meanwhile. */
+  /** The postponed runs, by task number, with wall-clock times. Other alarms continue meanwhile. */
   #postponed: Map<number, { readonly since: number; readonly until: number }> | undefined
   #ringing = false
   #stopped = false
@@ -72,7 +72,7 @@ export class Alarms {
     return this.#ringing
   }
 
-  /** [undeclared-work-waits] */
+  /** An alarm waits for a release that can convert its arguments [undeclared-work-waits]. */
   get hasHeld(): boolean {
     return (
       this.#postponed !== undefined &&
@@ -80,7 +80,7 @@ export class Alarms {
     )
   }
 
-  /** When {@link ring} has something to do. Undefined if never, or while it looks for the next alarm by itself. */
+  /** When {@link ring} is needed next. Undefined if there is no alarm, or while `#ring` runs, which finds the next one itself. */
   get dueAt(): number | undefined {
     const first = this.#ringing ? undefined : this.#first()
     return first && this.#timeOf(first)
@@ -106,7 +106,7 @@ export class Alarms {
         else if (!(await this.#runOne(due))) break
       }
     } catch {
-      // The actor has ended here.
+      // A commit was rejected: the actor has left this peer, and its next owner runs the alarms.
     }
     this.#ringing = false
     this.#init.arm()
@@ -119,8 +119,9 @@ export class Alarms {
     const wall = services.clock.wall()
     const first = this.#first()
     if (first === undefined || this.#timeOf(first) <= wall) return first
+    // A clock that was ahead has set the alarm's time, so waiting for that time would delay it [alarms-follow-mesh-time].
     for (const alarm of log.taskQueue.alarms())
-      if (!this.#postponed?.has(alarm.n) && (isBegun(alarm) || this.#isTooFar(alarm, wall))) return alarm // [alarms-follow-mesh-time]
+      if (!this.#postponed?.has(alarm.n) && (isBegun(alarm) || this.#isTooFar(alarm, wall))) return alarm
     return undefined
   }
 
@@ -134,16 +135,17 @@ export class Alarms {
     return this.#postponed?.get(n)?.until ?? at
   }
 
-  /** False if the actor runs nothing at present. */
+  /** False if the actor takes no calls at present, so that `#ring` has to stop. */
   async #runOne(due: AlarmEntry): Promise<boolean> {
     const { log, open, commit, confirm, run, services } = this.#init
     const wall = services.clock.wall()
     if (typeof due.every === 'number' && due.failures === 0 && !isBegun(due) && this.#isTooFar(due, wall)) {
-      await commit([setTo(due, wall + due.every)]) // [alarms-follow-mesh-time]
+      await commit([setTo(due, wall + due.every)]) // The clock was set back: restart the interval [alarms-follow-mesh-time].
       return true
     }
     const alarm = due.n > 0 ? due : { ...due, n: open.take() }
-    await (isBegun(due) ? confirm() : commit([['begun', alarm.id, alarm.n]])) // [alarm-start-is-recorded]
+    // Either way, a replaced owner fails here, before the method runs [alarm-start-is-recorded].
+    await (isBegun(due) ? confirm() : commit([['begun', alarm.id, alarm.n]]))
     const answer = await run(alarm, isBegun(due))
     if (answer.kind === 'error' && answer.isPostponed) {
       this.#postpone(alarm, answer.error.code === UNFIT_WORK)
@@ -153,15 +155,11 @@ export class Alarms {
     if (answer.kind === 'result') return true
     if (answer.kind !== 'error') return false
     if (isWanted(log.taskQueue, alarm))
-      await this.#failed(
-        alarm,
-        fromFrame(answer.error, this.#init.services.makeRef),
-        answer.isInterrupted === true,
-      )
+      await this.#failed(alarm, fromFrame(answer.error, services.makeRef), answer.isInterrupted === true)
     return true
   }
 
-  /** The run keeps its number, and uses up no attempt [suspicion-only-delays]. `isHeld`: until another release comes. */
+  /** The run keeps its number, and uses up no attempt [suspicion-only-delays]. `isHeld`: it waits for another release. */
   #postpone({ n }: AlarmEntry, isHeld: boolean): void {
     const wall = this.#init.services.clock.wall()
     this.#postponed ??= new Map()
@@ -169,7 +167,7 @@ export class Alarms {
     this.#postponed.set(n, { since, until: isHeld ? Infinity : wall + postponedFor(wall - since) })
   }
 
-  /** [alarm-retry-is-new-call] */
+  /** Records the time of a retry, or ends the run with a dead letter [alarm-retry-is-new-call]. */
   async #failed(alarm: AlarmEntry, error: unknown, isInterrupted: boolean): Promise<void> {
     const { services, actor, retry, commit } = this.#init
     const { id, method, every, at, plannedAt = at } = alarm
@@ -183,7 +181,7 @@ export class Alarms {
         : [afterRun(alarm, wall), ...this.#deadLetter(alarm, error, isInterrupted || isQuarantined(error))],
     )
     const event = { actor, id, method, attempt, willRetry, error }
-    void Promise.resolve(event).then(services.alarmFailed) // an error of a listener must not end the task queue
+    void Promise.resolve(event).then(services.alarmFailed) // Detached, so that a listener's error cannot stop the alarms.
   }
 
   /** A repeating alarm adds no dead letter to a full outbox, which would otherwise grow without bound. */
@@ -202,17 +200,17 @@ export class Alarms {
     return [deadLetter(n, { origin, seed, ...call, attempts: failures + 1, ...causeOf(error) })]
   }
 
-  /** Whether the alarm was set by a clock that was ahead of the current one. */
+  /** Whether the alarm is further away than its interval or retry pause, which means that a clock that was ahead has set it. */
   #isTooFar({ at, every, failures }: AlarmEntry, wall: number): boolean {
     const intervalMs = typeof every === 'number' && every > 0 ? every : Number.POSITIVE_INFINITY
     return at > wall + (failures > 0 ? pauseAfter(this.#init.retry, failures) : intervalMs) + STEP_MS
   }
 }
 
-/** Its method is running, or was running when its owner was lost. */
+/** The alarm's method is running, or was running when the actor's last owner was lost. */
 export const isBegun = ({ n, isPaused }: AlarmEntry): boolean => n > 0 && !isPaused
 
-/** [seed-outlasts-restore] */
+/** Derived from the alarm's ID and planned time, so that a run gets the same IDs even after a restore [seed-outlasts-restore]. */
 export function seedOfAlarm(actor: ActorKey, { id, at, plannedAt = at, seedId, throws }: AlarmEntry): Seed {
   return {
     id: seedId ?? hashOf(JSON.stringify([actor, id, plannedAt])),

@@ -8,8 +8,7 @@ import type { CallTable, FirstSend } from '../../../checkpoint/records/call-tabl
 import { encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { Origin, Rhythm, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
-import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
-import { actorKey } from '../../../mesh/ids.ts'
+import { type ActorKey, actorKey, type CallerId } from '../../../mesh/ids.ts'
 import { MeshError, NotFoundError } from '../../api/errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import { textOf } from '../messages/remote-error.ts'
@@ -20,7 +19,7 @@ import { nextTime } from './rhythm.ts'
 export const DEAD_LETTERS = actorKey(DEAD_LETTERS_TYPE, 'all')
 export const JOBS = actorKey(JOBS_TYPE, 'all')
 
-/** Characters of a cause. */
+/** The most characters of an error's text that a dead letter keeps. */
 const CAUSE_LENGTH = 1000
 
 /** A call that did not succeed, with all that another attempt needs. */
@@ -28,21 +27,21 @@ export interface FailedWork {
   readonly origin: Origin
   readonly seed?: Seed | undefined
   readonly target: ActorKey
-  /** Of an alarm: only the actor that set it may run it. */
+  /** Set for an alarm, which must not run in a later actor of the same name. */
   readonly incarnation?: number | undefined
   readonly method: string
   /** Encoded, like `init`, the arguments for the target's first start. */
   readonly args: Uint8Array
   readonly init: Uint8Array
-  /** That of the target's class for which both are meant [work-knows-its-version]. */
+  /** The version of the target's class for which `args` and `init` are meant [work-knows-its-version]. */
   readonly version?: number | undefined
   readonly attempts: number
-  /** Of the last error. */
+  /** The text of the last error, and below it the code. */
   readonly cause: string
   readonly code: string | undefined
 }
 
-/** The change that makes a dead letter of that work, as the send with the number `n`. */
+/** The change that adds send number `n`, which carries the work to the dead letters' actor. */
 export const deadLetter = (n: number, work: FailedWork): TaskQueueChange => toDeadLetters(n, 'keep', work)
 
 /** The change that removes the dead letter of the work with that key. */
@@ -52,11 +51,11 @@ function toDeadLetters(n: number, method: string, argument: unknown): TaskQueueC
   return ['send', n, DEAD_LETTERS, 0, method, encode([argument]), NO_ARGUMENTS]
 }
 
-/** What the actor of the jobs is told when a run has succeeded, or has failed for good (../../modules/jobs/declared-jobs.ts). */
+/** The message to the actor `JOBS` when a job's run has succeeded or failed for good (../../modules/jobs/declared-jobs.ts). */
 export interface EndedRun {
   readonly job: string
   readonly seed: Seed
-  /** Undefined if it has succeeded. */
+  /** The text of the error. Undefined if the run has succeeded. */
   readonly cause: string | undefined
 }
 
@@ -65,12 +64,12 @@ export const causeOf = (error: unknown): Pick<FailedWork, 'cause' | 'code'> => (
   code: error instanceof MeshError ? error.code : undefined,
 })
 
-/** Such work has not thrown, so it has undone none of its calls (ADR 0051). */
+/** Quarantined work has not thrown, so its nested calls still stand, and a retry has to reuse their IDs (ADR 0051). */
 export const isQuarantined = (error: unknown): boolean => causeOf(error).code === 'QUARANTINED'
 
 export const OVERTAKEN = 'OVERTAKEN'
 
-/** [retry-keeps-order]. `calls` are those of the target. */
+/** Throws OVERTAKEN if the retry of a dead letter could undo a later send [retry-keeps-order]. `calls` is the target's table. */
 export function checkOrder(send: FirstSend, calls: CallTable, isGone: (caller: CallerId) => boolean): void {
   const isOvertaken = calls.isOvertaken(send)
   if (send.force || !(isOvertaken || isGone(send.caller))) return
@@ -84,8 +83,8 @@ export function checkOrder(send: FirstSend, calls: CallTable, isGone: (caller: C
   )
 }
 
-/** These errors are permanent, or leave open whether the method has run. Later sends must not wait for them. */
-const FOR_GOOD: ReadonlySet<string | undefined> = new Set([
+/** Errors that get no retry: they are permanent, or leave open whether the method has run. Later sends must not wait for them. */
+const NOT_RETRIED: ReadonlySet<string | undefined> = new Set([
   'UNKNOWN_METHOD',
   'ACTOR_DIED',
   'NOT_FOUND',
@@ -97,7 +96,7 @@ const FOR_GOOD: ReadonlySet<string | undefined> = new Set([
 
 /** Milliseconds until the next attempt. Undefined if the work has failed for good. */
 export function retryInMs(policy: RetryPolicy, failures: number, error: unknown): number | undefined {
-  const isOver = failures >= policy.attempts || FOR_GOOD.has(causeOf(error).code)
+  const isOver = failures >= policy.attempts || NOT_RETRIED.has(causeOf(error).code)
   return isOver ? undefined : pauseAfter(policy, failures)
 }
 
@@ -115,9 +114,9 @@ export function nextAttemptAt(
   return again < (nextTime(every, plannedAt, wall) ?? Number.POSITIVE_INFINITY) ? again : undefined
 }
 
-/** Such a send leaves no letter, whose arguments would outlast the deletion. A nested call's error names another actor. */
+/** A send to a deleted `target` leaves no dead letter, whose arguments would outlast the deletion. */
 export const isForDeleted = (target: ActorKey, error: unknown): boolean =>
   error instanceof NotFoundError && error.wasDeleted && error.actor === target
 
-/** For the log, after "and". */
+/** Ends the log line about a send to a deleted actor, after "and". */
 export const NOT_KEPT = 'is not kept, because that actor was deleted'

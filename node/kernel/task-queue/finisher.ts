@@ -1,5 +1,5 @@
-// Runs the calls in the task queue that were left half done, until each has returned or thrown
-// [enqueued-call-finishes], [step-call-is-postponed], [checkpointed-call-outlives-caller].
+// Reruns the half-done calls in the task queue until each has returned or thrown: calls with a key [enqueued-call-finishes],
+// below a step [step-call-is-postponed], or with a checkpoint [checkpointed-call-outlives-caller].
 
 import type { CallEntry, Progress } from '../../../checkpoint/records/task-queue.ts'
 import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
@@ -13,9 +13,9 @@ import { ownCall, type TaskQueueDelegate } from './task-queue-runner.ts'
 
 /** The path of a call that its actor finishes by itself [enqueued-call-finishes]. No nested call has such a path. */
 export const FROM_TASK_QUEUE = 'taskQueue'
-/** A run from the task queue has this long. Without a limit, it could block its actor for ever. */
+/** The time-out of a rerun. No caller waits for a rerun, so without a limit it could block its actor for ever. */
 export const FINISH_MS = 5 * 60_000
-/** Pauses between runs. They grow, because each run may hold up the actor for as long as a call waits. */
+/** The pauses between reruns. They grow, because each rerun may block the actor for as long as a nested call waits. */
 const AGAIN_FIRST_MS = 2000
 const AGAIN_MOST_MS = 5 * 60_000
 
@@ -41,7 +41,7 @@ export class Finisher {
   readonly #init: Delegate
   readonly #receive: Receive
   readonly #refused: Refused
-  /** By the number of the entry. */
+  /** The calls that are running or waiting for a rerun, by task number. */
   readonly #pending = new Map<number, Pending>()
 
   constructor(init: Delegate, receive: Receive, refused: Refused) {
@@ -54,12 +54,12 @@ export class Finisher {
     return this.#pending.size === 0
   }
 
-  /** Runs the calls that the last object has left. */
+  /** Reruns the calls that the actor's previous object has left unfinished. */
   resume(): void {
     for (const entry of [...this.#init.log.taskQueue.calls()]) this.#run(this.#add(entry))
   }
 
-  /** Runs the call after a pause, unless a repeat has finished it by then. */
+  /** Reruns the call after a pause, unless its caller's retry has finished it by then. */
   postpone(entry: CallEntry): void {
     if (!this.#pending.has(entry.n)) this.#runLater(this.#add(entry))
   }
@@ -76,9 +76,9 @@ export class Finisher {
     return entry?.n === n && !entry.isInterrupted ? entry : undefined
   }
 
-  /** True if the call could overtake an unfinished one of the same caller, which it may be meant to undo. */
+  /** Whether a new call has to wait for an unfinished one of its caller: a compensation must not overtake what it undoes. */
   holdsBack({ id, chain, actor }: CallFrame): boolean {
-    // The unfinished call may be waiting for this one.
+    // A call that has come back to this actor passes: the unfinished call may be waiting for it, which would be a deadlock.
     if (chain.length > 1 && chain.includes(actor)) return false
     if (id.caller === this.#self && this.#pending.has(id.n)) return false
     return this.#pending.keys().some((n) => {
@@ -108,7 +108,7 @@ export class Finisher {
     reply({ kind: 'error', error: toFrame(new CallTimeoutError(late, { executed: 'unknown' })) })
   }
 
-  /** A call that goes on from a checkpoint keeps its ID, so its caller's retry joins it, and can cancel it. */
+  /** A call that continues from a checkpoint keeps its original ID, so the caller's retry joins the rerun, and can cancel it. */
   #ofCaller({ call, deadline, dropsResult }: Progress): Partial<CallFrame> {
     const leaseMs = dropsResult ? NO_LIMIT_MS : DEFAULT_TIMEOUT_MS
     const storedMs = deadline === undefined ? leaseMs : deadline - this.#init.services.clock.wall()
@@ -141,7 +141,7 @@ export class Finisher {
       key,
       seed,
       ofStep,
-      lost: 1, // it may have crashed its last host
+      lost: 1, // The call may have crashed its last host, so ask for a poison check.
       leftMs: FINISH_MS,
     }
   }

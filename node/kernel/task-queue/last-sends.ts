@@ -15,7 +15,7 @@ import { OpenNumbers } from './open-numbers.ts'
 import { Outbox } from './outbox.ts'
 import type { TaskQueueServices } from './services.ts'
 
-/** Resolves when the task queue has no sends. Its runner must have stopped. Rejects if the signal is aborted. */
+/** Resolves when the task queue has no sends left. The `TaskQueueRunner` must have stopped. Rejects if `signal` is aborted. */
 export async function deliverLastSends(
   { key: actor, incarnation, epoch, crashes }: ActorEntry,
   log: ActorLog,
@@ -24,10 +24,12 @@ export async function deliverLastSends(
   signal: AbortSignal,
 ): Promise<void> {
   const { taskQueue } = log
-  const own = [...taskQueue.sends()].filter(({ target }) => target === actor) // [own-sends-end-with-actor]
+  // Sends to the deleted actor itself can never run, so they are dropped [own-sends-end-with-actor].
+  const own = [...taskQueue.sends()].filter(({ target }) => target === actor)
   if (own.length > 0) await log.commitTaskQueue(own.map(({ n }) => ['answered', n]))
   if (taskQueue.sendCount === 0) return
-  await log.whenDurable(log.sequence) // [send-after-commit], [send-open-until-removed]: a later owner must know the same sends
+  // A later owner has to know the same sends under the same numbers [send-after-commit], [send-open-until-removed].
+  await log.whenDurable(log.sequence)
   signal.throwIfAborted()
   const open = new OpenNumbers(taskQueue, services.generation, epoch)
   const emptied = Promise.withResolvers<void>()

@@ -3,26 +3,26 @@
 import { BadInputError, TooLargeError } from '../../api/errors.ts'
 import { encodeArguments } from '../call/target.ts'
 
-/** Waiting sends. A method may reach thousands of actors, but a target that is away for long must not fill the journals. */
+/** Undelivered sends. A method may reach thousands of actors, but a target that is away for long must not fill the journals. */
 export const MAX_SENDS = 10_000
 /** Bytes of their arguments. */
 export const MAX_SEND_BYTES = 16 * 1024 * 1024
 /** Alarms and intervals. With more of them, an app should keep a table of jobs in the state, behind one alarm. */
 export const MAX_ALARMS = 1000
 /** Bytes of the arguments of one alarm or workflow. */
-export const MAX_ALARM_BYTES = 64 * 1024
+const MAX_ALARM_BYTES = 64 * 1024
 /** Each run costs two records at a majority of the replicas. More frequent work belongs into a loop of the app. */
 export const MIN_INTERVAL_MS = 1000
 /** Length of an ID that the app chooses. */
-export const MAX_ID_LENGTH = 256
+const MAX_ID_LENGTH = 256
 
-/** Sends to one target that are on their way at once. More of them would not make its blocks cheaper. */
+/** Sends in flight to one target. The target writes them in batches, which would get no cheaper with more. */
 export const MAX_UNDER_WAY = 256
 /** Bytes of their arguments. A larger send goes alone. */
 export const MAX_UNDER_WAY_BYTES = 1024 * 1024
-/** Sends that take longer only wait in the mailbox of a slow target, so fewer of them leave at once. */
+/** An answer that takes longer means that sends queue up in the target's mailbox, so `SendQueue` shrinks its window. */
 export const PROMPT_ANSWER_MS = 500
-/** After this time without an answer, a send only waits, and its actor may leave memory. */
+/** A send without an answer for this long counts as stalled, and no longer keeps its sender in memory. */
 export const STALLED_MS = 2000
 
 /** An answered send is removed by the actor's next record, or after this time by a record of its own. */
@@ -31,7 +31,7 @@ export const SETTLE_MS = 200
 export const DELIVERY_PAUSE_FIRST_MS = 100
 export const DELIVERY_PAUSE_MOST_MS = 10_000
 
-/** An alarm that waits for its actor to move to a peer with its method looks again after this time. */
+/** How long an alarm waits between checks while its actor has to move to a peer whose class has the alarm's method. */
 export const MOVE_PAUSE_MS = 1000
 
 /** Metrics count an alarm as late this long after its time. */
@@ -47,7 +47,7 @@ export function checkId(what: Planned, id: string): void {
   )
 }
 
-/** Encodes them. Throws TooLargeError. */
+/** Encodes the arguments of an alarm or a workflow. Throws TooLargeError. */
 export function storedArguments(
   what: Planned,
   type: string,

@@ -26,6 +26,7 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import { afterThrow } from '../../../checkpoint/records/seed.ts'
 import type { SendEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { ReentrantCallError } from '../../api/errors.ts'
 import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../ports/timing.ts'
 import type { Delivered } from '../call/client.ts'
@@ -59,40 +60,40 @@ import { type Deliver, SendQueue } from './send-queue.ts'
 import type { TaskQueueServices } from './services.ts'
 import type { SleepNote } from './sleepers.ts'
 
-export interface OutboxInit {
+interface OutboxInit {
   readonly services: TaskQueueServices
   readonly actor: ActorKey
   readonly caller: ActorCaller
   readonly open: OpenNumbers
-  /** A lost owner may have delivered entries up to this number, so each may have crashed its target's host. */
+  /** A lost owner may have delivered the sends up to this number, so each of them may have crashed its target's host. */
   readonly deliveredUpTo: number
-  /** The targets that had not answered when the actor fell asleep. Each is removed by its answer. */
+  /** The targets that had not answered when the actor fell asleep. A target leaves the set when it answers. */
   readonly stalled?: Set<ActorKey> | undefined
-  /** Entries up to this number may have been on their way then. */
+  /** The sends up to this number may have been in flight when the actor fell asleep. */
   readonly sleptWith?: number
-  /** Given for a deleted actor, whose mailbox waits for these sends. */
+  /** Only for an actor that is being deleted: its mailbox waits for these sends, which can deadlock (last-sends.ts). */
   readonly waits?: Waits
-  /** Resolves when the record is acknowledged. Throws or rejects if the actor has ended here. */
+  /** Resolves when the record is acknowledged. Throws or rejects if the actor has left this peer. */
   readonly commit: (changes: readonly TaskQueueChange[]) => Promise<void>
 }
 
 const CALLS_AGAIN = 'It may be half done, and another retry repeats its calls to other actors.'
 
-/** The key of a FIFO queue: usually the target. */
+/** The key of one FIFO queue, or "line": usually the target, or the number of a send that has a line to itself. */
 type Line = ActorKey | number
 
 /**
- * A failed send of the app needs no order, so it gets its own queue. Otherwise thousands would be retried serially. So does
- * the run of a job, which must not wait for another job's retries.
+ * A failed send of the app needs no order, so it gets a line to itself; otherwise thousands would be retried one by one. The run
+ * of a job gets one, too, so that it does not wait for another job's retries.
  */
 const lineOf = ({ n, target, origin, failures }: SendEntry): Line =>
   origin && (failures || origin.job) ? n : target
 
 export class Outbox {
   readonly #init: OutboxInit
-  /** Entries that may be sent, by line. The first one of each is on its way, or waits for its retry. */
+  /** The acknowledged sends, by line. The first send of each line is in flight, or waits for its retry. */
   readonly #queues = new Map<Line, SendQueue>()
-  /** Ends all pauses. */
+  /** Raised by `stop`, to cut all pauses short. */
   readonly #stopping: Signal
   #answered: number[] = []
   readonly #settle: Debounce
@@ -104,7 +105,7 @@ export class Outbox {
     this.#settle = new Debounce(init.services.clock, SETTLE_MS, () => this.#commitAnswered())
   }
 
-  /** True if nothing is on its way, and nothing has to be written. */
+  /** True if no send is queued or in flight, and no answer remains to be recorded. */
   get isQuiet(): boolean {
     return this.#queues.size === 0 && this.#answered.length === 0
   }
@@ -113,14 +114,14 @@ export class Outbox {
     return this.#queues.size
   }
 
-  /** Defined if each line only waits: for a retry, or for a target that does not answer. */
+  /** Defined if every line only waits, for a retry or for a stalled target. The actor may then fall asleep. */
   get waiting(): Omit<SleepNote, 'claims'> | undefined {
     if (this.#answered.length > 0) return undefined
     const stalledAt = this.#init.services.clock.now() - STALLED_MS
     const waiting = { dueAt: Infinity, sends: 0, stalled: [] as ActorKey[] }
     for (const { pausedUntil, askedAt = Infinity, first, length } of this.#queues.values()) {
       if (pausedUntil !== undefined) waiting.dueAt = Math.min(waiting.dueAt, pausedUntil)
-      else if (askedAt <= stalledAt) waiting.stalled.push(first!.target)
+      else if (askedAt <= stalledAt) waiting.stalled.push(must(first, 'the send of a stalled line').target)
       else return undefined
       waiting.sends += length
     }
@@ -135,7 +136,7 @@ export class Outbox {
     else queue.push(entry)
   }
 
-  /** Returns the changes for the next record: the entries that were answered. */
+  /** Takes the answered sends, and returns the changes that remove them. The caller has to put these into the next record. */
   settled(): readonly TaskQueueChange[] {
     const answered = this.#answered
     this.#answered = []
@@ -143,7 +144,7 @@ export class Outbox {
     return answered.map((n) => ['answered', n])
   }
 
-  /** Sends nothing more. One more record can contain the answered entries. */
+  /** Sends nothing more. Tries to write one last record, which removes the sends that were answered. */
   stop(): void {
     if (this.#stopped) return
     this.#stopped = true
@@ -151,7 +152,7 @@ export class Outbox {
     this.#commitAnswered()
   }
 
-  /** Ends when the queue is empty, or when the actor has ended here. */
+  /** Delivers the sends of one line in order, until the line is empty or the actor has left this peer. */
   async #serve(line: Line, first: SendEntry): Promise<void> {
     const queue = new SendQueue(this.#init.services.clock, this.#attempt)
     queue.push(first)
@@ -159,20 +160,20 @@ export class Outbox {
     try {
       for (let entry = queue.first; entry !== undefined && !this.#stopped; entry = queue.first) {
         await this.#carryOut(queue, entry)
-        queue.shift() // [sends-in-order]
+        queue.shift() // Only now may the next send count as the first [sends-in-order].
       }
     } catch {
-      // The actor has ended here, and its next owner has the entries.
+      // The actor has left this peer, and its next owner delivers the remaining sends.
     }
     this.#queues.delete(line)
   }
 
-  /** Resolves when the first entry was answered, or is a dead letter. Rejects if the actor has ended here. */
+  /** Delivers and retries the line's first send, until it succeeds or fails for good. Rejects if the actor has left this peer. */
   async #carryOut(queue: SendQueue, entry: SendEntry): Promise<void> {
     const { services, actor } = this.#init
     const { n, target, init, method, origin = { from: actor } } = entry
     const ofClass = services.target(target, init).info?.retry ?? DEFAULT_RETRY
-    // The first results of a resumed run may be gone. Only an operator can decide to make its calls again then.
+    // A resumed run gets one attempt: the results of its earlier nested calls may be gone, and only an operator may repeat them.
     const policy = origin.resumes ? { ...ofClass, attempts: 1 } : ofClass
     let { failures = 0, retryAt, seed } = entry
     for (;;) {
@@ -189,9 +190,9 @@ export class Outbox {
       if (seed && !keepsCalls) seed = afterThrow(seed)
       let pauseMs =
         target === DEAD_LETTERS ? pauseAfter(policy, failures) : retryInMs(policy, failures, error)
-      // The target has called back its deleted sender, whose tombstone would wait for retries that cannot succeed.
+      // The target has called its deleted sender. No retry can succeed, and the sender's tombstone would wait for all of them.
       if (isForDeleted(actor, (error as Error).cause)) pauseMs = undefined
-      // A retry would close the same cycle again [last-sends-have-no-deadline].
+      // Two deleted actors wait for each other, and a retry would deadlock again [last-sends-have-no-deadline].
       if (this.#init.waits && error instanceof ReentrantCallError && error.actor === target)
         pauseMs = undefined
       const every = origin.job ? ([origin.job[1], origin.job[2]] as const) : 0
@@ -202,27 +203,28 @@ export class Outbox {
       else if (!isDropped && this.#hasRoomForLetter(entry))
         change = deadLetterOf(this.#init, { ...entry, seed }, failures, error, keepsCalls) // [failed-send-is-dead-letter]
       const report = retryAt === undefined ? this.#reportOf(entry, causeOf(error).cause) : []
-      await this.#commit(change, ...report) // [sends-in-order]
+      await this.#commit(change, ...report) // The failure is durable before the line continues [sends-in-order].
       const about = { from: origin.from, type: typeOfActor(target), name: nameOfActor(target), method }
       const event = { ...about, attempt: failures, willRetry: retryAt !== undefined, error }
-      void Promise.resolve().then(() => services.sendFailed(event, isDropped ? NOT_KEPT : undefined)) // an error of a listener must not end the task queue
+      // Detached, so that a listener's error cannot stop the outbox.
+      void Promise.resolve().then(() => services.sendFailed(event, isDropped ? NOT_KEPT : undefined))
       if (retryAt === undefined || this.#stopped) return
     }
     if (origin.job) return this.#commit(['answered', n], ...this.#reportOf(entry, undefined))
     this.#answered.push(n)
-    // The target keeps a result for each until then, also in its snapshots [send-open-until-removed].
+    // Record the answers soon: until then, the target keeps each result, also in its snapshots [send-open-until-removed].
     if (this.#answered.length >= MAX_UNDER_WAY) this.#commitAnswered()
     else this.#settle.ask()
   }
 
-  /** For the record that ends an entry: if that was the run of a job, the send that says so [one-run-at-a-time]. */
+  /** If the send was a job's run: a send that tells `JOBS` of its end, so that the next run may begin [one-run-at-a-time]. */
   #reportOf({ origin, seed }: SendEntry, cause: string | undefined): readonly TaskQueueChange[] {
     if (origin?.job === undefined || seed === undefined) return []
     const ended: EndedRun = { job: origin.job[0], seed, cause }
     return [['send', this.#init.open.take(), JOBS, 0, 'ended', encode([ended]), NO_ARGUMENTS]]
   }
 
-  /** While the mesh takes no more letters, those of one failing job would fill the outbox that all jobs need. */
+  /** While dead letters cannot be delivered, those of one failing job would fill the outbox that all jobs share. */
   #hasRoomForLetter({ origin }: SendEntry): boolean {
     return origin?.job === undefined || (this.#queues.get(DEAD_LETTERS)?.length ?? 0) < MAX_SENDS / 2
   }
@@ -233,7 +235,7 @@ export class Outbox {
     queue.pausedUntil = undefined
   }
 
-  /** Resolves with the answer for the first entry. Rejects if the actor has ended here. */
+  /** Repeats the delivery of the line's first send until the target answers. Rejects if the actor has left this peer. */
   async #deliver(queue: SendQueue, first: SendEntry): Promise<Delivered> {
     const pause = new Backoff(DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS)
     queue.askedAt = this.#init.services.clock.now()
@@ -241,16 +243,17 @@ export class Outbox {
       if (this.#stopped) throw new Error(`${this.#init.actor} has left this peer`)
       const answer = await queue.answer(first)
       if (answer !== undefined) return answer
-      if (!this.#stopped) await this.#stopping.wait(pause.next()) // there was no answer, so the same number is sent again
+      if (!this.#stopped) await this.#stopping.wait(pause.next()) // No answer: send again, under the same number.
     }
   }
 
   readonly #attempt: Deliver = (entry, { after, isSuspect, onLost, isAbandoned }) => {
     const { services, caller, open, deliveredUpTo } = this.#init
     const { n, target, incarnation, method, args, init, version, trace, failures, origin, seed } = entry
-    const own = (): number => (target === DEAD_LETTERS ? open.lowest() : open.lowestTo(target)) // [failed-send-is-dead-letter]
+    // Dead letters are not numbered in order, so their mark is the lowest number of all [failed-send-is-dead-letter].
+    const own = (): number => (target === DEAD_LETTERS ? open.lowest() : open.lowestTo(target))
     const lowWaterMarks = (): CallLowWaterMarks => ({ own: own(), all: open.lowest() }) // [send-open-until-removed]
-    // A sleeping sender does not see whether its send ends the target's host.
+    // While the sender slept, it could not see whether this send crashed the target's host.
     const mayHaveCrashed = n <= (this.#init.sleptWith ?? 0) && services.hasCrashed(target)
     const call = {
       target: services.target(target, init),
@@ -279,7 +282,7 @@ export class Outbox {
   }
 
   #commitAnswered(): void {
-    this.#commit().catch(() => {}) // the actor has ended here, and its next owner delivers them again
+    this.#commit().catch(() => {}) // If the record fails, the next owner repeats these sends, which is harmless.
   }
 
   async #commit(...more: readonly TaskQueueChange[]): Promise<void> {
@@ -291,21 +294,13 @@ export class Outbox {
 /** The change that replaces the entry by its dead letter [failed-send-is-dead-letter]. */
 function deadLetterOf(
   { actor, caller }: OutboxInit,
-  {
-    n,
-    target,
-    incarnation,
-    method,
-    args,
-    init,
-    version,
-    seed,
-    origin = { from: actor, send: { caller, n } },
-  }: SendEntry,
+  entry: SendEntry,
   attempts: number,
   error: unknown,
   keepsCalls: boolean,
 ): TaskQueueChange {
+  const { n, target, incarnation, method, args, init, version, seed } = entry
+  const { origin = { from: actor, send: { caller, n } } } = entry
   const life = (origin.alarm ?? origin.workflow ?? origin.call) === undefined ? {} : { incarnation }
   const id = { caller, n, path: '' }
   const { cause, code } = causeOf(error)

@@ -20,7 +20,7 @@ import { JOBS } from './failed-work.ts'
 export const isPausedFor = (registry: RegistryState | undefined, actor: ActorKey): boolean =>
   registry?.isPaused === true && (actor === JOBS || !isReserved(typeOfActor(actor)))
 
-/** Resolves when the end of the pause is committed. Rejects with ROLE_TOO_LOW or MESH_UNAVAILABLE. */
+/** Ends the pause, and resolves when the registry has committed that. Rejects with ROLE_TOO_LOW or MESH_UNAVAILABLE. */
 export async function resumeMesh(mesh: MeshHandle): Promise<void> {
   checkHost(mesh, 'resuming the mesh')
   const result = await mesh.command({ kind: 'resume' })

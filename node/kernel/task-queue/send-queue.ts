@@ -1,20 +1,21 @@
 // Pipelines the sends of one actor to one target [sends-in-order], [send-names-predecessor].
 //
-// Sends follow the first one without waiting for its answer. Each names the one before it, and the target begins it only
-// when that one is in its state. Only a result counts for such a follower. After anything else, all followers are
-// abandoned, and the first send goes alone again. So errors, retries and outages concern one send at a time.
+// Later sends ("followers") leave without waiting for the first send's answer. Each names its predecessor, and the target begins
+// a follower only once the predecessor has taken effect. If any send gets an error or no answer, all followers are abandoned, and
+// the first send goes alone again. So errors, retries and outages concern one send at a time.
 
 import type { SendEntry } from '../../../checkpoint/records/task-queue.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { Delivered } from '../call/client.ts'
 import { MAX_UNDER_WAY, MAX_UNDER_WAY_BYTES, PROMPT_ANSWER_MS } from './limits.ts'
 
 export interface Attempt {
-  /** The number of the send that it follows; undefined if it is the first. */
+  /** The number of the predecessor. Undefined for the first send of the queue. */
   readonly after: number | undefined
-  /** A host was lost with an earlier attempt. */
+  /** A host was lost while an earlier attempt of this send was in flight, so the send may have crashed it. */
   readonly isSuspect: boolean
-  /** Call it if a host is lost with this one. */
+  /** Call this if the target's host is lost while the attempt is in flight. */
   readonly onLost: () => void
   readonly isAbandoned: () => boolean
 }
@@ -38,10 +39,10 @@ export class SendQueue {
   readonly #clock: Clock
   readonly #deliver: Deliver
   readonly #entries: SendEntry[] = []
-  /** The attempts for the first entries. Another list takes its place when they are abandoned. */
+  /** The attempts in flight, in the order of `#entries`. Abandoning them replaces the array, which `isAbandoned` detects. */
   #underWay: UnderWay[] = []
   #bytes = 0
-  /** How many may be under way. It doubles with each round trip, as long as the target answers promptly. */
+  /** How many sends may be in flight. Each prompt answer adds one, which doubles it per round trip, as in TCP's slow start. */
   #window = 1
   /** Entries that may have crashed their target's host. Their next attempt asks for a poison check. */
   readonly #suspects = new Set<number>()
@@ -66,15 +67,18 @@ export class SendQueue {
 
   /** Removes the first entry, which has succeeded or is a dead letter. */
   shift(): void {
-    this.#suspects.delete(this.#entries.shift()!.n)
+    this.#suspects.delete(must(this.#entries.shift(), 'the first send').n)
     this.#bytes -= this.#underWay.shift()?.entry.args.length ?? 0
+    invariant(this.#bytes >= 0, 'the bytes in flight are never negative')
   }
 
-  /** The answer for the first entry, which is given as its failures have left it. Undefined if there was none. */
+  /** Resolves with the answer to the first send, or undefined if none came. `first` is that send with its current `failures`. */
   async answer(first: SendEntry): Promise<Delivered | undefined> {
     if (this.#underWay.length === 0) this.#send(first, undefined)
     this.#follow()
-    const { outcome, since, isFollower } = this.#underWay[0]!
+    const attempt = this.#underWay[0]
+    invariant(attempt?.entry.n === first.n, 'sends are answered in the order of their queue')
+    const { outcome, since, isFollower } = attempt
     const answer = await outcome
     if (answer !== undefined && answer.error === undefined) {
       const isPrompt = this.#clock.now() - since <= PROMPT_ANSWER_MS
@@ -92,7 +96,7 @@ export class SendQueue {
       const next = this.#entries[this.#underWay.length]
       if (next === undefined || next.retryAt !== undefined) return
       if (this.#bytes + next.args.length > MAX_UNDER_WAY_BYTES) return
-      this.#send(next, this.#underWay.at(-1)!.entry.n)
+      this.#send(next, must(this.#underWay.at(-1), 'the predecessor of a follower').entry.n)
     }
   }
 
@@ -101,7 +105,7 @@ export class SendQueue {
     const outcome = this.#deliver(entry, {
       after,
       isSuspect: this.#suspects.has(entry.n),
-      // The others may be abandoned before they notice the loss themselves.
+      // Suspect all sends in flight, because the others may be abandoned before they notice the loss themselves.
       onLost: () => {
         for (const each of together) this.#suspects.add(each.entry.n)
       },

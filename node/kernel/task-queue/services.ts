@@ -24,9 +24,9 @@ export interface SectionDraftInit {
   readonly changes: TaskQueueChange[]
   /** The call is onActivate. */
   readonly isStart: boolean
-  /** The next number [task-numbers-increase]. */
+  /** Takes the next task number, which is higher than all before [task-numbers-increase]. */
   readonly take: () => number
-  /** The ID for the seed of new work, which `what` describes and which has taken the number `n`. */
+  /** The seed's ID for new work. `what` describes the work, and `n` is its task number. */
   readonly seedFor: (what: string, n: number) => string
   /** Wall-clock milliseconds. */
   readonly wall: () => number
@@ -45,7 +45,7 @@ export interface TaskQueueServices {
   readonly clock: Clock
   /** Makes references in arguments and errors usable. */
   readonly makeRef: MakeRef
-  /** Rescues of the registry so far [task-numbers-increase]. */
+  /** The number of rescues of the registry. A rescue may reuse epochs, so task numbers depend on it [task-numbers-increase]. */
   readonly generation: () => number
   readonly target: (key: ActorKey, init: Uint8Array) => Target
   /** Makes one attempt to get an answer to a call. Rejects if there was none. `over` ends it early. */
@@ -54,17 +54,17 @@ export interface TaskQueueServices {
   readonly wakeAt: (actor: ActorKey, at: number | undefined) => void
   readonly holdAlarm?: HoldAlarm | undefined
   readonly workflows: ProvidedWorkflows
-  /** [letters-go-with-actor]. Rejects only if the signal is aborted. */
+  /** Removes the dead letters of an actor that is being deleted [letters-go-with-actor]. Rejects only if `signal` is aborted. */
   readonly eraseLetters: (actor: ActorKey, signal: AbortSignal) => Promise<void>
   readonly sleepers: Sleepers
   /** The actor's shard has lost a host, and has not run steadily since. */
   readonly hasCrashed: (actor: ActorKey) => boolean
   readonly meshId: () => string
-  /** The ID before any restore. */
+  /** The ID that the mesh had before any restore. */
   readonly firstMeshId: () => string
   /** This peer is leaving, so a step that began now would be interrupted. */
   readonly isLeaving: () => boolean
-  /** No alarm and no step may begin [promised-work-awaits-room]. */
+  /** While the disk is full, no alarm or step may begin, because its record would be refused [promised-work-awaits-room]. */
   readonly isDiskFull: () => boolean
   /** The actor's alarms, workflows and runs of jobs wait for a resume [paused-mesh-begins-nothing]. */
   readonly isPaused: (actor: ActorKey) => boolean

@@ -11,15 +11,16 @@
 // - [probes-are-paced] A host makes at most ten probes a second, however many senders and targets wait.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
 import type { Clock } from '../../ports/ports.ts'
 
-/** The pause after a probe. It grows by a millisecond for each send that the actor has to load. */
+/** The pause after a probe. `#tick` adds a millisecond for each send that the woken actor has to load. */
 const PROBE_MS = 100
 /** The pause between two probes of one target. */
 const TARGET_PROBE_MS = 2000
-/** A sender stands in at most this many lines. When it wakes, it tries all its targets. */
+/** A sender stands in at most this many lines. That is enough, because a woken sender tries all of its targets. */
 const MOST_LINES = 8
-/** Notes that only save replays. A megabyte or two of them. */
+/** The limit of `#replayed`, which is about 2 MB. An actor that drops out only has to replay its stored work again. */
 const MOST_REPLAYED = 10_000
 
 /** A position in a queue of a module, such as that for the slots of a step limit. It stays there while its actor sleeps. */
@@ -32,14 +33,14 @@ export interface Claim {
 
 /** A `SleepNote` exists only after this boot has run the actor's stored work up to its waits. */
 export interface SleepNote {
-  /** When it has work that waits for neither a claim nor a target, in wall-clock milliseconds. */
+  /** The wall-clock time of the actor's next work that waits for neither a claim nor a stalled target. */
   readonly dueAt: number
   readonly claims: readonly Claim[]
-  /** The number of its sends. */
+  /** The number of the actor's undelivered sends. */
   readonly sends: number
   /** The targets that have not answered. */
   readonly stalled: readonly ActorKey[]
-  /** It has alarms or other work that only another release can run, and `dueAt` leaves those out [undeclared-work-waits]. */
+  /** The actor has work that only another release can run. `dueAt` leaves that work out [undeclared-work-waits]. */
   readonly hasHeld?: boolean
 }
 
@@ -49,9 +50,9 @@ export class Sleepers {
   readonly #clock: Clock
   readonly #wakeNow: (actor: ActorKey) => void
   readonly #notes = new Map<ActorKey, SleepNote>()
-  /** Actors whose records say all about their waits, the oldest first. */
+  /** Actors that need no note of their own, because their records have all their waits. The oldest comes first. */
   readonly #replayed = new Set<ActorKey>()
-  /** By target, in the order of their next probes. */
+  /** For each stalled target, the sleeping senders that wait for it. Ordered by `probeAt`. */
   readonly #lines = new Map<ActorKey, { readonly senders: Set<ActorKey>; readonly probeAt: number }>()
   #timer: { cancel(): void } | undefined
   #sends = 0
@@ -66,7 +67,7 @@ export class Sleepers {
     return this.#sends
   }
 
-  /** Undefined if only the records say when the actor is due. */
+  /** Undefined if the actor has no note, so that its records alone say when it is due. */
   dueAt(actor: ActorKey): number | undefined {
     return this.#notes.get(actor)?.dueAt
   }
@@ -78,7 +79,7 @@ export class Sleepers {
   add(actor: ActorKey, { dueAt, claims, sends, stalled, hasHeld = false }: SleepNote): void {
     if (claims.length + sends === 0 && !hasHeld) {
       const [oldest] = this.#replayed.add(actor)
-      if (this.#replayed.size > MOST_REPLAYED) this.#replayed.delete(oldest!)
+      if (oldest !== undefined && this.#replayed.size > MOST_REPLAYED) this.#replayed.delete(oldest)
       return
     }
     const note = { dueAt, claims, sends, stalled: stalled.slice(0, MOST_LINES), hasHeld }
@@ -87,34 +88,36 @@ export class Sleepers {
     const wake = (): void => this.#wake(actor)
     for (const claim of claims) claim.park(wake)
     for (const target of note.stalled) {
-      if (!this.#lines.has(target)) this.#putLast(target, new Set())
-      this.#lines.get(target)!.senders.add(actor)
+      const line = this.#lines.get(target)
+      if (line === undefined) this.#putLast(target, new Set([actor]))
+      else line.senders.add(actor)
       this.#timer ??= this.#clock.setTimer(TARGET_PROBE_MS, () => this.#tick())
     }
   }
 
-  /** For the actor's next object, which has to attend or free the claims. */
+  /** Removes the note, and returns it for the actor's next object, which has to take over or free the claims. */
   take(actor: ActorKey): SleepNote | undefined {
     const note = this.#notes.get(actor)
     if (note === undefined) return this.#replayed.delete(actor) ? REPLAYED : undefined
     this.#notes.delete(actor)
     this.#sends -= note.sends
+    invariant(this.#sends >= 0, 'the sends of sleeping actors are never negative')
     this.#leaveLines(actor, note)
     return note
   }
 
-  /** Its task queue may change without an object, or it cannot start. So it must not hold up a queue. */
+  /** For an actor that cannot start, or whose task queue may change without an object. Its claims must not block a queue. */
   drop(actor: ActorKey): void {
-    this.#wake(actor) // [note-only-defers]
+    this.#wake(actor) // Without its note, nothing else would wake the actor [note-only-defers].
     this.#forget(actor)
   }
 
-  /** For actors that have another owner now. */
+  /** Forgets the actors that have another owner now, without waking them. */
   dropAll(hasLeft: (actor: ActorKey) => boolean): void {
     for (const actor of [...this.#notes.keys(), ...this.#replayed]) if (hasLeft(actor)) this.#forget(actor)
   }
 
-  /** The target has answered a send from here. If it had stalled, its outage may have been that of other targets, too. */
+  /** Wakes two senders of a target that has answered. With `hadStalled`, also tries other lines: they may share the outage. */
   answered(target: ActorKey, hadStalled: boolean): void {
     for (let n = 0; n < 2 && this.#lines.size > 0; n++) {
       const [next] = this.#lines.has(target) ? [target] : hadStalled ? this.#lines.keys() : []
@@ -127,7 +130,7 @@ export class Sleepers {
     this.dropAll(() => true)
   }
 
-  /** [probes-are-paced] */
+  /** Makes at most one probe, and then pauses, so that an outage cannot wake all senders at once [probes-are-paced]. */
   #tick(): void {
     const [first] = this.#lines
     this.#timer = undefined
@@ -139,11 +142,11 @@ export class Sleepers {
 
   /** Wakes the first sender in the target's line, and returns the number of its sends. */
   #probe(target: ActorKey): number {
-    const { senders } = this.#lines.get(target)!
-    const [sender] = senders
+    const { senders } = must(this.#lines.get(target), 'the line of a probed target')
+    const sender = must(senders.values().next().value, 'the first sender of a line')
     this.#putLast(target, senders)
-    this.#wake(sender!)
-    return this.#notes.get(sender!)!.sends
+    this.#wake(sender)
+    return must(this.#notes.get(sender), 'the note of a sender in a line').sends
   }
 
   #putLast(target: ActorKey, senders: Set<ActorKey>): void {
@@ -154,7 +157,7 @@ export class Sleepers {
   #wake(actor: ActorKey): void {
     const note = this.#notes.get(actor)
     if (note === undefined) return
-    this.#notes.set(actor, { ...note, dueAt: 0 }) // It may still be falling asleep, and then sets its time from this.
+    this.#notes.set(actor, { ...note, dueAt: 0 }) // An actor that is still falling asleep will set its wake-up from `dueAt`.
     this.#leaveLines(actor, note)
     this.#wakeNow(actor)
   }

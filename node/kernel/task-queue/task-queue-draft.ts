@@ -38,11 +38,11 @@ import { checkId, MAX_ALARMS, MAX_SEND_BYTES, MAX_SENDS, MIN_INTERVAL_MS, stored
 import { isSameRhythm, nextTime } from './rhythm.ts'
 import type { ProvidedWorkflows, SectionDraftInit } from './services.ts'
 
-/** The IDs that are made for repeating alarms of onActivate begin with it [alarms-do-not-multiply]. */
+/** The prefix of the generated IDs of repeating alarms that onActivate sets. A later start finds them by it. */
 const OF_START = '#start'
 
 type Call = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
-/** `isDelay`: its time counts from now. */
+/** An alarm as the code asks for it. `isDelay`: the code gave a delay, not a fixed time. */
 type Wanted = Call & { readonly isDelay: boolean }
 
 export interface TaskQueueDraftInit extends Pick<SectionDraftInit, 'taskQueue' | 'info' | 'take' | 'wall'> {
@@ -57,19 +57,19 @@ export interface TaskQueueDraftInit extends Pick<SectionDraftInit, 'taskQueue' |
 export class TaskQueueDraft {
   readonly changes: TaskQueueChange[] = []
   readonly info: TypeInfo
-  /** That of the running work. A hook has none. */
+  /** The seed of the running work. Undefined in a hook. */
   #seed: (() => Seed) | undefined
-  #caused: Occurrences | undefined
+  #seedCounts: Occurrences | undefined
   readonly #init: TaskQueueDraftInit
-  /** The alarms that were changed, in their new form. Made on demand, because few calls change any. */
+  /** The alarms that this call has changed, by ID; undefined for a cancelled one. Made on demand: few calls change any. */
   #changed: Map<string, AlarmEntry | undefined> | undefined
-  /** Only in onActivate: the IDs that it has set so far. */
+  /** The IDs of the alarms that onActivate has set so far. Undefined in any other call. */
   readonly #setAtStart: Set<string> | undefined
   #sends = 0
   #sendBytes = 0
   #sections: object[] | undefined
 
-  /** `first`: a change of the task queue that the call makes in any case, if it succeeds. */
+  /** `first`: a change that the call makes whenever it succeeds, such as the removal of the alarm that it runs. */
   constructor(init: TaskQueueDraftInit, first?: TaskQueueChange, isStart = false) {
     this.#setAtStart = isStart ? new Set() : undefined
     this.#init = init
@@ -101,20 +101,20 @@ export class TaskQueueDraft {
     return draft
   }
 
-  /** Names the running work, from whose seed those of new work follow. */
+  /** Sets the seed of the running work, from which the seeds of its new sends and alarms are derived. */
   runsFor(seed: (() => Seed) | undefined): void {
     this.#seed = seed
   }
 
-  /** The ID for the seed of work that the running work causes [seed-outlasts-restore]. */
+  /** The seed's ID for new work, which is the same in a rerun or after a restore [seed-outlasts-restore]. None in a hook. */
   #seedFor(what: string): string | undefined {
-    this.#caused ??= new Occurrences()
-    return this.#seed && hashOf(`${this.#seed().id} ${this.#caused.next(what)} ${what}`)
+    this.#seedCounts ??= new Occurrences()
+    return this.#seed && hashOf(`${this.#seed().id} ${this.#seedCounts.next(what)} ${what}`)
   }
 
   /**
-   * For a checkpoint: removes the changes so far, and goes on from the task queue that has them. The last change of the running
-   * alarm stays, because the alarm has to be retried if its method throws later.
+   * For a checkpoint: returns the changes so far, and starts afresh. The last change of the running `alarm` stays in the draft,
+   * because the alarm has to be retried if its method throws later.
    */
   takeChanges(alarm: string | undefined): {
     readonly changes: readonly TaskQueueChange[]
@@ -124,25 +124,20 @@ export class TaskQueueDraft {
     const isOfAlarm = ([kind, id]: TaskQueueChange): boolean =>
       (kind === 'set' || kind === 'gone') && id === alarm
     const ofAlarm = all.findLast(isOfAlarm)
-    this.#changed = this.#sections = this.#caused = undefined
+    this.#changed = this.#sections = this.#seedCounts = undefined
     this.#sends = this.#sendBytes = 0
     if (ofAlarm !== undefined) this.#change(ofAlarm)
     return { changes: all.filter((change) => !isOfAlarm(change)), ofAlarm }
   }
 
-  /** Throws TaskQueueFullError. */
-  send(
-    { key, init }: Pick<Target, 'key' | 'init'>,
-    method: string,
-    args: Uint8Array,
-    version?: number,
-  ): void {
+  send(target: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array, version?: number): void {
+    const { key, init } = target
     const { nameOf, take, wall } = this.#init
     const seed = { id: this.#seedFor(`send ${method} ${key}`) ?? nameOf(take()), at: Math.floor(wall()) }
     this.add({ target: key, incarnation: 0, method, args, init, version, seed, ...traceForLater() })
   }
 
-  /** Those from before this call. */
+  /** The undelivered sends from before this call. */
   sends(): Iterable<SendEntry> {
     return this.#init.taskQueue.sends()
   }
@@ -161,7 +156,7 @@ export class TaskQueueDraft {
     this.#change(['send', ...sendLine({ ...entry, n: take() })])
   }
 
-  /** Returns the ID. Throws BadInputError, UnknownMethodError, TooLargeError or TaskQueueFullError. */
+  /** Sets an alarm, and returns its ID. Throws BadInputError, UnknownMethodError, TooLargeError or TaskQueueFullError. */
   set(id: string | undefined, when: AlarmTime, method: string, values: readonly unknown[]): string {
     const { taskQueue, info, take, wall } = this.#init
     checkMethod(info, method, 'alarm')
@@ -180,24 +175,16 @@ export class TaskQueueDraft {
     }
     const drawn = known === undefined ? take() : 0
     const own = known ?? `${this.#setAtStart && every !== 0 ? OF_START : '#'}${drawn}`
-    const kept = this.#keepsItsTime(own, wanted, now)
+    const kept = this.#alarmWhoseTimeStays(own, wanted, now)
     this.#setAtStart?.add(own)
-    // A due alarm fires under another ID, so that the ID is free for its next time [activation-delays-no-alarm].
+    // onActivate sets a due alarm again. The due run moves to a new ID, and so is not deferred [activation-delays-no-alarm].
     const givesWay = kept !== undefined && id !== undefined && every === 0 && at > now && isReady(kept, now)
     if (givesWay) {
       const n = take()
-      this.#change([
-        'set',
-        `#${n}`,
-        kept.at,
-        0,
-        kept.method,
-        kept.args,
-        n,
-        { seedId: seedOfAlarm(this.#init.actor, kept).id, version: kept.version },
-      ])
+      const extras = { seedId: seedOfAlarm(this.#init.actor, kept).id, version: kept.version }
+      this.#change(['set', `#${n}`, kept.at, 0, kept.method, kept.args, n, extras])
     }
-    // An alarm that stays as it is also keeps its number and its failures.
+    // An unchanged alarm needs no change in the record, and so keeps its number and its count of failures.
     else if (kept !== undefined && !isNew && isSame(this.#readable(kept), wanted)) return own
     const time = kept === undefined || givesWay ? at : (kept.plannedAt ?? kept.at)
     const seedId =
@@ -211,17 +198,17 @@ export class TaskQueueDraft {
     return own
   }
 
-  /** The ID of the alarm that one without an ID stands for [alarms-do-not-multiply]. */
+  /** For an alarm without an ID: the ID of the existing alarm that it repeats or replaces, if any [alarms-do-not-multiply]. */
   #idFor(wanted: Wanted): string | undefined {
     const atStart = this.#setAtStart
     const repeats = wanted.every !== 0
     if (!repeats && atStart === undefined) return undefined
-    // onActivate may have cancelled them a moment ago.
+    // onActivate searches the stored alarms, because it may have cancelled its own a moment ago in order to set them again.
     const all = [...(atStart === undefined ? this.#all() : this.#init.taskQueue.alarms())]
     const free = all.filter(
       ({ id, method }) => id.startsWith('#') && method === wanted.method && !atStart?.has(id),
     )
-    // An alarm that cannot be read may be the equal one, and would run beside the new one after the next release.
+    // `current` throws for an alarm that cannot be converted: it may be the equal one, and both would run after the next release.
     const read = (alarm: AlarmEntry) =>
       atStart && alarm.id.startsWith(OF_START) ? this.#readable(alarm) : current(this.#init, alarm)
     const equal = free.find((alarm) => serves(read(alarm), wanted))
@@ -229,8 +216,8 @@ export class TaskQueueDraft {
     return free.find(({ id }) => id.startsWith(OF_START))?.id
   }
 
-  /** The alarm with that ID, if its time stays when it is set again. */
-  #keepsItsTime(id: string, wanted: Wanted, now: number): AlarmEntry | undefined {
+  /** The existing alarm with this ID, if setting it again must not change its time. */
+  #alarmWhoseTimeStays(id: string, wanted: Wanted, now: number): AlarmEntry | undefined {
     const { every } = wanted
     const isStart = this.#setAtStart !== undefined
     const before = this.#find(id) ?? (isStart ? this.#init.taskQueue.alarm(id) : undefined)
@@ -240,7 +227,7 @@ export class TaskQueueDraft {
     return every !== 0 && isSameRhythm(before.every, every) ? before : undefined // [same-interval-keeps-time]
   }
 
-  /** Undefined if the class cannot convert its arguments. Such an alarm equals no other, so it can be replaced. */
+  /** The alarm with converted arguments. Undefined if the class cannot convert them: then it equals no other, and is replaced. */
   #readable(alarm: AlarmEntry): Call | undefined {
     try {
       return current(this.#init, alarm)
@@ -249,7 +236,7 @@ export class TaskQueueDraft {
     }
   }
 
-  /** Whether there was one. */
+  /** Returns whether an alarm with this ID existed. */
   cancel(id: string): boolean {
     if (this.#find(id) === undefined) return false
     this.#change(['gone', id])
@@ -260,7 +247,7 @@ export class TaskQueueDraft {
     this.#change(['deleted'])
   }
 
-  /** By time. Throws UnfitWork. */
+  /** The alarms as this call sees them, ordered by time. Throws UnfitWork. */
   list(): readonly ScheduledCall[] {
     return listed(this.#all(), this.#init)
   }
@@ -295,7 +282,7 @@ export class TaskQueueDraft {
 
 type Reader = Pick<TaskQueueDraftInit, 'info' | 'makeRef'>
 
-/** With the arguments that its method would get. Throws UnfitWork. */
+/** The alarm with its arguments converted for the running release. Throws UnfitWork. */
 const current = ({ info, makeRef }: Reader, alarm: AlarmEntry): AlarmEntry => ({
   ...alarm,
   args: argumentsFor(info, alarm, makeRef),
@@ -325,11 +312,11 @@ export function listsOf(
   return { workflows: workflows.listing(taskQueue), alarms: () => listed(alarmList, { info, makeRef }) }
 }
 
-/** It is due, and no attempt has begun. */
+/** The alarm is due, and no attempt has begun or failed. */
 const isReady = (alarm: AlarmEntry, now: number): boolean =>
   alarm.at <= now && !isBegun(alarm) && alarm.failures === 0
 
-/** The alarm does what is wanted, and does it in time. */
+/** Whether the existing `alarm` can stand in for `wanted`: the same call and rhythm, at the wanted time or within the delay. */
 const serves = (alarm: Call | undefined, wanted: Wanted): boolean =>
   isSame(alarm, wanted) &&
   (wanted.every !== 0 || (wanted.isDelay ? alarm.at <= wanted.at : alarm.at === wanted.at))
@@ -338,22 +325,18 @@ const isSame = (a: Call | undefined, b: Call): a is Call =>
   a?.method === b.method && isSameRhythm(a.every, b.every) && Buffer.compare(a.args, b.args) === 0
 
 /** The first time of an alarm, and its rhythm. Throws BadInputError. */
-function timeOf(info: TypeInfo, when: AlarmTime, now: number): Pick<AlarmEntry, 'at' | 'every'> {
+function timeOf({ name }: TypeInfo, when: AlarmTime, now: number): Pick<AlarmEntry, 'at' | 'every'> {
   if ('cron' in when) {
     const every = [when.cron, when.timeZone] as const
     const at = nextTime(every, now, now)
     if (at !== undefined) return { at, every }
     throw new BadInputError(
-      `the schedule ${JSON.stringify(when.cron)} of ${info.name} would never run: check its days and months`,
+      `the schedule ${JSON.stringify(when.cron)} of ${name} would never run: check its days and months`,
     )
   }
   const at = 'at' in when ? when.at : now + when.afterMs
   const every = 'afterMs' in when && when.repeats ? when.afterMs : undefined
-  checkTime(info, at - now, every)
-  return { at, every: every ?? 0 }
-}
-
-function checkTime({ name }: TypeInfo, aheadMs: number, every: number | undefined): void {
+  const aheadMs = at - now
   if (!(aheadMs <= MAX_AHEAD_MS))
     throw new BadInputError(
       `an alarm of ${name} can't be set ${Number.isNaN(aheadMs) ? 'at an invalid time' : `${aheadMs} ms ahead`}: times are in milliseconds, at most ten years ahead`,
@@ -362,4 +345,5 @@ function checkTime({ name }: TypeInfo, aheadMs: number, every: number | undefine
     throw new BadInputError(
       `an interval of ${every} ms is too short for ${name}: the least is ${MIN_INTERVAL_MS} ms. For more frequent work, use a loop in your app`,
     )
+  return { at, every: every ?? 0 }
 }

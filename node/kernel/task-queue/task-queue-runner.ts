@@ -1,4 +1,5 @@
-// Carries out the task queue of one live actor, and records the results.
+// Carries out the task queue of one live actor: hands its sends to the `Outbox` and its alarms to `Alarms`, rings the modules'
+// companions, and keeps the task numbers open until the records that end their work are acknowledged.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
@@ -28,7 +29,7 @@ import type { SleepNote } from './sleepers.ts'
 import { TaskQueueDraft, type TaskQueueDraftInit } from './task-queue-draft.ts'
 
 /** Runs the alarm's method when it has its turn; see {@link Alarms}. */
-export type AlarmRun = (frame: CallFrame, alarm: AlarmEntry) => Promise<Answer>
+type AlarmRun = (frame: CallFrame, alarm: AlarmEntry) => Promise<Answer>
 
 const OF_ALARMS: ReadonlySet<TaskQueueChange[0]> = new Set(['set', 'begun', 'failed', 'gone'])
 
@@ -54,11 +55,11 @@ export interface TaskCompanion {
   readonly dueAt?: number
   /** The companion has stored work that only another release can run [undeclared-work-waits]. */
   readonly hasHeld?: boolean
-  /** The object serves an actor that exists, or a paused mesh was resumed. Ask `mayBeginWork` before you begin any. */
+  /** Called once the actor exists and has an object, and when a paused mesh is resumed. Ask `mayBeginWork` before any work. */
   start?(): void
   /** A record has made these changes of the task queue. */
   tasksChanged?(changes: readonly TaskQueueChange[]): void
-  /** Something may be due. */
+  /** A wake-up has come, so some of the companion's work may be due. */
   ring?(): void
   /** The actor falls asleep. Returns what the host has to remember for the next object, which gets that in `inherit`. */
   bequeath?(): Pick<SleepNote, 'dueAt' | 'claims'>
@@ -78,7 +79,7 @@ export const changesSectionsVisibly = (changes: readonly TaskQueueChange[]): boo
 export const changesAlarms = (changes: readonly TaskQueueChange[]): boolean =>
   changes.some(([kind]) => OF_ALARMS.has(kind))
 
-/** The addresses of a call that an actor's task queue makes to the actor itself. */
+/** The identifying fields of a `CallFrame` for a call that the task queue makes to its own actor. */
 export function ownCall({ key: actor, incarnation, epoch }: ActorEntry, n: number, path: string) {
   const id = { caller: actorCaller(actor, incarnation), n, path }
   return { kind: 'call', token: '', id, chain: [], actor, incarnation, epoch } as const
@@ -87,7 +88,7 @@ export function ownCall({ key: actor, incarnation, epoch }: ActorEntry, n: numbe
 /** An actor keeps the last checkpoints of so many failed sends and alarms. */
 const MAX_FAILED_CHECKPOINTS = 100
 
-/** Such a call may come again under another ID, as a dead letter. */
+/** Whether the checkpoint is that of a send or an alarm, which may return under another ID, as the retry of a dead letter. */
 const isOfSend = ({ call, dropsResult }: Progress): boolean =>
   dropsResult || (call.path === '' && !isBoot(call.caller))
 
@@ -100,27 +101,24 @@ export class TaskQueueRunner {
   #numbers: OpenNumbers | undefined
   #outbox: Outbox | undefined
   #alarms: Alarms | undefined
-  /** Defined if work waits for the resume of the mesh: that of the companions, and these sends. */
+  /** Defined while work waits for the resume of the mesh: these sends, or work of a companion, which may leave the list empty. */
   #paused: SendEntry[] | undefined
   /** The targets that had not answered when the actor fell asleep. */
   #stalled: readonly ActorKey[] | undefined
   #hasStarted = false
   #stopped = false
-  /** The highest task number from before this object started. */
-  readonly #before: number
+  /** The highest task number from before this object started. Only sends up to it are known to be acknowledged. */
+  readonly #lastBeforeStart: number
 
   constructor(init: TaskQueueDelegate, run: AlarmRun, live: Accompanied, deleteActor: () => void) {
     this.#deleteActor = deleteActor
     this.#live = live
     this.#init = init
     this.#run = run
-    this.#before = init.log.taskQueue.last
+    this.#lastBeforeStart = init.log.taskQueue.last
   }
 
-  /**
-   * Continues with the entries from before, all of which are acknowledged. Entries that onActivate has added follow
-   * once their record is acknowledged, too [send-after-commit].
-   */
+  /** Resumes the stored work, which is acknowledged. Sends of onActivate follow once their record is, too [send-after-commit]. */
   start(): void {
     if (this.#hasStarted || this.#init.log.absence !== undefined) return
     this.#hasStarted = true
@@ -128,12 +126,12 @@ export class TaskQueueRunner {
     const note = this.#stopped ? undefined : this.#services.sleepers.take(this.#init.entry.key)
     this.#stalled = note?.stalled
     if (note) for (const companion of this.#live.companions) companion.inherit?.(note)
-    for (const entry of taskQueue.sends()) if (entry.n <= this.#before) this.#send(entry)
+    for (const entry of taskQueue.sends()) if (entry.n <= this.#lastBeforeStart) this.#send(entry)
     this.#resume()
     if (note) this.ring()
   }
 
-  /** Call it before the record that creates the actor. Unblocks the tasks of `onActivate` ([first-success-creates]). */
+  /** Call this before the record that creates the actor. Until that record, onActivate's tasks wait [first-success-creates]. */
   created(): void {
     const { log } = this.#init
     const held = Array.from(log.taskQueue.sends(), (send): TaskQueueChange => ['send', ...sendLine(send)])
@@ -153,10 +151,10 @@ export class TaskQueueRunner {
     for (const companion of this.#live.companions) companion.start?.()
   }
 
-  /** All its work only waits, and can wake the actor. Waiting sends count only if `isUrgent`, because sleep delays them. */
+  /** Whether all work only waits, and can wake the actor. Sleep delays waiting sends, so those count only if `isUrgent`. */
   isQuiet(isUrgent: boolean): boolean {
     if (this.#live.companions.some(({ isBusy }) => isBusy)) return false
-    if (this.#isHeld) return true
+    if (this.#isProvisional) return true
     if (this.#alarms?.isRinging) return false
     const isSent = this.#init.log.taskQueue.sendCount === 0 && (this.#outbox?.isQuiet ?? true)
     return isSent || (isUrgent && this.#waitingSends !== undefined)
@@ -166,16 +164,18 @@ export class TaskQueueRunner {
     return this.#stopped
   }
 
-  /** The number of queues in its outbox. */
+  /** The number of FIFO queues in the outbox, which count towards the actor's weight in memory. */
   get lines(): number {
     return this.#outbox?.lines ?? 0
   }
 
-  /** Undefined unless all sends only wait. */
+  /** Defined if every send only waits, for a retry or a stalled target, and the actor may sleep with them. */
   get #waitingSends(): Outbox['waiting'] {
     const { log, info } = this.#init
-    if (log.durable < log.sequence) return undefined // [send-open-until-removed]: the next object sends at once
-    if (this.#isPaused || isReserved(info.name)) return undefined // [pause-splits-no-work]
+    // The next object would send at once, by records that are not acknowledged yet [send-open-until-removed].
+    if (log.durable < log.sequence) return undefined
+    // A paused mesh would not wake the sender, but its sends have to continue [pause-splits-no-work].
+    if (this.#isPaused || isReserved(info.name)) return undefined
     const waiting = this.#outbox?.waiting
     return waiting?.sends === log.taskQueue.sendCount ? waiting : undefined
   }
@@ -206,7 +206,7 @@ export class TaskQueueRunner {
     return this.#services.isPaused(this.#init.entry.key)
   }
 
-  /** The host wakes the actor when the mesh is resumed. */
+  /** Marks the actor as due at once, so that the host wakes it when the mesh is resumed. */
   #waitForResume(...sends: readonly SendEntry[]): void {
     this.#paused = [...(this.#paused ?? []), ...sends]
     this.arm()
@@ -220,32 +220,31 @@ export class TaskQueueRunner {
     for (const companion of this.#live.companions) companion.start?.()
   }
 
-  /** The run of a job is a send, too. But it completes no change [pause-splits-no-work], and no other send waits for it. */
+  /** Sends continue in a paused mesh [pause-splits-no-work]. Only a job's scheduled run waits, because that is new work. */
   #send(entry: SendEntry): void {
     const isByCalendar = this.#init.entry.key === JOBS && entry.origin?.job && !entry.origin.isRequested
     if (isByCalendar && this.#isPaused) this.#waitForResume(entry)
     else this.#neededOutbox.add(entry)
   }
 
-  get #isHeld(): boolean {
+  /** No call has created the actor yet, so the tasks of its onActivate have to wait [first-success-creates]. */
+  get #isProvisional(): boolean {
     return this.#init.log.absence === 'provisional'
   }
 
-  /** For one call. The draft of an alarm's run begins with the change of the alarm itself. `seen`: by a transaction. */
+  /** The draft for one call. An alarm's run begins with the alarm's own change. `seen`: a transaction's view of the queue. */
   draft(alarm: AlarmEntry | undefined, seen?: TaskQueue, progress?: Progress): TaskQueueDraft {
     const init = seen ? { ...this.#forDraft, taskQueue: seen } : this.#forDraft
-    return new TaskQueueDraft(
-      init,
-      alarm && (progress?.ofAlarm ?? afterRun(alarm, this.#services.clock.wall())),
-    )
+    const first = alarm && (progress?.ofAlarm ?? afterRun(alarm, this.#services.clock.wall()))
+    return new TaskQueueDraft(init, first)
   }
 
-  /** For onActivate. */
+  /** The draft for onActivate, in which setting an alarm again defers nothing (task-queue-draft.ts). */
   draftOfStart(): TaskQueueDraft {
     return new TaskQueueDraft(this.#forDraft, undefined, true)
   }
 
-  /** Not kept: making it is cheap, and a host has many idle actors. */
+  /** Not cached, because building it is cheap, and a host has many idle actors. */
   get #forDraft(): TaskQueueDraftInit {
     const { clock, makeRef, workflows, meshId } = this.#services
     const { key, incarnation } = this.#init.entry
@@ -277,7 +276,8 @@ export class TaskQueueRunner {
     const wall = this.#services.clock.wall()
     const failedSends: string[] = []
     for (const { id, key, until, ofStep, isInterrupted, progress } of this.#init.log.taskQueue.calls()) {
-      if (!isInterrupted && (ofStep || progress)) continue // A step's call, and a long one, outlast any outage.
+      // A step's call and a call with a checkpoint never expire: the `Finisher` reruns them.
+      if (!isInterrupted && (ofStep || progress)) continue
       if (progress && !key && isOfSend(progress)) {
         failedSends.push(id)
         if (until <= wall && progress.n > 0) yield ['checkpoint', id, until, { ...progress, n: 0 }]
@@ -292,24 +292,21 @@ export class TaskQueueRunner {
     return services.isGone(call.caller) || log.calls.lookup(call).kind === 'expired'
   }
 
-  /**
-   * The number for a step or the run of a call with a key, and the low-water mark of the calls that it makes
-   * [enqueue-before-calling-out].
-   */
+  /** The task number for a step or a call with a key, and the low-water mark of its nested calls [enqueue-before-calling-out]. */
   numberOf(entry: { readonly n: number } | undefined): { readonly n: number; readonly lowWaterMark: number } {
     const open = this.#neededNumbers
     const n = entry?.n || open.take()
     return { n, lowWaterMark: Math.min(n, open.lowest()) }
   }
 
-  /** For the calls after a checkpoint. An alarm, or a send of the actor to itself, must not hold it down for hours. */
+  /** The low-water mark after a checkpoint. Ignores the running alarm's or send's own number, which may stay open for hours. */
   lowWaterMarkAfter({ n, call }: Progress): number {
     const { key, incarnation } = this.#init.entry
     const own = call.path === '' && call.caller === actorCaller(key, incarnation) ? call.n : 0
     return Math.min(n, this.#neededNumbers.lowestBut(own))
   }
 
-  /** Must surround every commit with changes of the task queue. */
+  /** Every commit of task-queue changes has to go through here, which opens and closes their numbers and starts their work. */
   record<Result>(changes: readonly TaskQueueChange[], commit: () => Result): Result {
     if (changes.length === 0) return commit()
     const { log } = this.#init
@@ -327,27 +324,24 @@ export class TaskQueueRunner {
       else if (change[0] === 'entered' || change[0] === 'checkpoint')
         this.#neededNumbers.openRun(openNumberOf(log.taskQueue.call(change[1])))
     }
-    const runnable = this.#isHeld ? [] : changes
+    const runnable = this.#isProvisional ? [] : changes
     void log.whenDurable(log.sequence).then(
       () => this.#acknowledged(runnable, closing),
       () => {}, // the actor has ended here
     )
-    if (isEnding(log)) this.#end()
+    if (isEnding(log)) {
+      this.stop()
+      this.#deleteActor() // The deletion delivers the sends that are left (last-sends.ts).
+    }
     if (changesAlarms(changes)) this.ring()
     this.#live.makeNeededCompanions()
     for (const companion of this.#live.companions) companion.tasksChanged?.(changes)
     return result
   }
 
-  /** The deletion delivers the sends that are left (last-sends.ts). */
-  #end(): void {
-    this.stop()
-    this.#deleteActor()
-  }
-
-  /** Something may be due. */
+  /** Runs the alarms and the companions' work that are due. */
   ring(): void {
-    if (this.#stopped || this.#isHeld) return
+    if (this.#stopped || this.#isProvisional) return
     this.#endPause()
     for (const companion of this.#live.companions) companion.ring?.()
     this.#neededAlarms.ring()
@@ -373,7 +367,7 @@ export class TaskQueueRunner {
     return false
   }
 
-  /** Sends and runs nothing more. The log may still get a last record. `isLost`: the object's thread is gone. */
+  /** Sends and runs nothing more. The outbox may still write a last record. `isLost`: the object's thread is gone. */
   stop(isLost = false): void {
     if (this.#stopped) return
     this.#alarms?.stop()
@@ -384,13 +378,14 @@ export class TaskQueueRunner {
 
   #acknowledged(changes: readonly TaskQueueChange[], closing: readonly number[]): void {
     const { lines } = this
-    for (const n of closing) this.#neededNumbers.close(n) // [send-open-until-removed]: no later owner can deliver them again
+    // Only now can no later owner repeat this work, so its numbers may close [send-open-until-removed].
+    for (const n of closing) this.#neededNumbers.close(n)
     for (const [kind, n] of changes) {
       const entry = kind === 'send' ? this.#init.log.taskQueue.send(n) : undefined
       // Only now does every later owner know the send under this number [send-after-commit].
       if (entry !== undefined && !this.#stopped) this.#send(entry)
     }
-    if (this.lines > lines) this.#init.pending.owner.used?.() // Deliveries have a weight.
+    if (this.lines > lines) this.#init.pending.owner.used?.() // More lines take more memory, so the host weighs the actor again.
   }
 
   /** The task numbers to close once these changes are acknowledged. */
@@ -436,9 +431,9 @@ export class TaskQueueRunner {
       caller: actorCaller(entry.key, entry.incarnation),
       open: this.#neededNumbers,
       commit: (changes) => this.#commit(changes),
-      deliveredUpTo: entry.crashes ? this.#before : 0,
+      deliveredUpTo: entry.crashes ? this.#lastBeforeStart : 0,
       stalled: this.#stalled && new Set(this.#stalled),
-      sleptWith: this.#stalled?.length ? this.#before : 0,
+      sleptWith: this.#stalled?.length ? this.#lastBeforeStart : 0,
     })
     return this.#outbox
   }
@@ -455,7 +450,7 @@ export class TaskQueueRunner {
       commit: (changes) => this.#commit(changes),
       confirm: journal.confirm,
       arm: () => this.arm(),
-      // An alarm that began at an earlier owner may have crashed it.
+      // An alarm that began at an earlier owner may have crashed that owner, so `lost` asks for a poison check.
       run: (alarm, isBegun) => this.#run({ ...this.#frameOf(alarm), lost: isBegun ? 1 : 0 }, alarm),
     })
     return this.#alarms
@@ -466,8 +461,8 @@ export class TaskQueueRunner {
     const { n, method, args, version, trace } = alarm
     const call = ownCall(this.#init.entry, n, '')
     const open = this.#neededNumbers
-    // Evaluated when the method has its turn: until then, an earlier call may have taken numbers that are not recorded
-    // yet [send-open-until-removed].
+    // A getter, so that the mark is read when the method has its turn. Until then, an earlier call may hold numbers that are not
+    // recorded yet [send-open-until-removed].
     const lowWaterMarks = {
       own: 0,
       get all() {

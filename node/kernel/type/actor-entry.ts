@@ -6,11 +6,11 @@ import type { ShardEntry } from '../../../mesh/registry/types.ts'
 export interface ActorEntry
   extends Pick<ShardEntry, 'epoch' | 'options' | 'segments' | 'restarts' | 'crashes'> {
   readonly key: ActorKey
-  /** Higher for each actor that gets the name. */
+  /** Rises whenever an actor is created again under the same name. */
   readonly incarnation: number
 }
 
-/** The incarnation of a name without an actor, and so of its stand-in. */
+/** The incarnation of a name that has no actor. A stand-in, which answers reads for such a name, has it too. */
 export const NO_INCARNATION = 0
 
 export const isStandIn = ({ incarnation }: Pick<ActorEntry, 'incarnation'>): boolean =>

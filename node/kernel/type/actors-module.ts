@@ -1,30 +1,30 @@
-// Loads an app from a module. That exports the result of `defineMesh`, or only classes and perhaps a `gateway`.
+// Loads an app from a JavaScript module, which exports the result of `defineMesh`, or only classes and perhaps a `gateway`.
 
 import type { ActorClass } from '../../api/actor.ts'
 import { definitionOf, type MeshDefinition } from '../../api/definition.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { importModule } from '../../loader/import-module.ts'
 import { withSourceLines } from '../../loader/source-lines.ts'
-import { remember } from './modules.ts'
+import { rememberModule } from './class-origins.ts'
 import { namedExports } from './type-names.ts'
 
 export type App = MeshDefinition<Readonly<Record<string, ActorClass>>>
 
-/** A symbol, so that it is no option, and yet stays when the app is spread into options. */
+/** A symbol, so that the check of option names ignores it, and yet it survives when the app is spread into options. */
 const SOURCE_DIGEST = Symbol('source digest')
 
 /** Like `importModule`. The app may have no classes. Rejects with errors of the module itself, or with BadInputError. */
 export async function importApp(...[url, ...how]: Parameters<typeof importModule>): Promise<App> {
   const { exports, digest } = await importModule(url, ...how)
   const app = { ...appIn(exports), [SOURCE_DIGEST]: digest }
-  for (const type of Object.values(app.actors)) remember(type, url)
+  for (const type of Object.values(app.actors)) rememberModule(type, url)
   return app
 }
 
-/** The same for two apps whose own files have the same contents, wherever they lie. Only an app from `importApp` has one. */
+/** Equal for two apps whose own files have the same contents, wherever they lie. Undefined unless `importApp` made the app. */
 export const sourceDigestOf = (app: object): string | undefined => Reflect.get(app, SOURCE_DIGEST)
 
-/** The error of an import in one line, with its place. */
+/** The error of a failed import in one line, with its file and line number. */
 export function whyNotImported(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   if (error instanceof BadInputError) return error.message
@@ -32,14 +32,14 @@ export function whyNotImported(error: unknown): string {
   const stack = withSourceLines(error.stack ?? '').replace(error.message, '')
   const [, file, line] = /(?:file:\/\/|\()?([^\s()]+\.[cm]?[jt]sx?)(?:\?[\w=]+)?:(\d+)/.exec(stack) ?? []
   const what = `${error.name}: ${error.message}`
-  // A place in the loader helps nobody.
+  // A position inside our own loader would not help the user.
   return file === undefined || /actors[\\/]loader[\\/]/.test(file)
     ? what
     : `${what} (${file.replace(/^file:\/\//, '')}:${line})`
 }
 
 /** The app among the exports of a module. Throws BadInputError. */
-export function appIn(exports: Readonly<Record<string, unknown>>): App {
+function appIn(exports: Readonly<Record<string, unknown>>): App {
   const [definition, other] = new Set(Object.values(exports).filter(definitionOf))
   if (other !== undefined)
     throw new BadInputError('the module exports two results of defineMesh: export only one')
@@ -48,15 +48,9 @@ export function appIn(exports: Readonly<Record<string, unknown>>): App {
   return { actors: namedExports(exports, extendsActor), ...(gateway && { gateway }) }
 }
 
-/** Looks for the name along the prototype chain. createNode then compares with its own Actor, and explains what is wrong. */
+/** Compares by name, to find classes of another copy of this package, too. `describeType` then explains that mistake. */
 function extendsActor(value: unknown): value is ActorClass {
   if (typeof value !== 'function') return false
-  for (
-    let base = Object.getPrototypeOf(value);
-    typeof base === 'function';
-    base = Object.getPrototypeOf(base)
-  ) {
-    if (base.name === 'Actor') return true
-  }
-  return false
+  const base: unknown = Object.getPrototypeOf(value)
+  return typeof base === 'function' && (base.name === 'Actor' || extendsActor(base))
 }

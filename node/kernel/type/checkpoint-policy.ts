@@ -3,16 +3,16 @@
 import type { ActorOptions, CheckpointPolicy } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 
-/** The limits after which answered changes are written. If both are Infinity, the class decides. */
+/** Answered changes are written after this time or this many calls. If both are Infinity, the class calls `checkpoint` itself. */
 export interface Relaxed {
   readonly everyMs: number
   readonly everyCalls: number
 }
 
-/** By method; undefined: every call is written before it is answered. */
+/** The policy of a method. Undefined: each of its calls is written before it is answered. */
 export type RelaxedOf = (method: string) => Relaxed | undefined
 
-/** Throws BadInputError, with class and option. */
+/** Throws a BadInputError that names the class and the option. */
 export function relaxedOf(type: string, input: ActorOptions, methods: ReadonlySet<string>): RelaxedOf {
   const { checkpoint = 'every-call', checkpointPerMethod = {} } = input
   const all = relaxed(`${type}.options.checkpoint`, checkpoint)

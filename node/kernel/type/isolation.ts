@@ -5,17 +5,17 @@ import type { ActorClass } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
-import { moduleOf } from './modules.ts'
+import { moduleOf } from './class-origins.ts'
 
 export interface Isolation {
   /** URL of the module that exports the class; undefined if it is unknown. */
   readonly module: string | undefined
-  /** Undefined: the thread may compute for as long as it likes. */
+  /** How long the thread may compute without answering before it is ended. Undefined: no limit. */
   readonly unresponsiveMs: number | undefined
   readonly memoryMb: number | undefined
 }
 
-/** On a busy machine, a thread may get no processor for this long. */
+/** A lower limit would end healthy threads: on a busy machine, a thread may get no processor for this long. */
 const MIN_UNRESPONSIVE_MS = 250
 /** With less memory, the runtime itself would not fit. */
 const MIN_MEMORY_MB = 16
@@ -29,7 +29,7 @@ const fields: Fields<Exclude<ActorOptions['isolation'], 'worker' | undefined>> =
 }
 const options = object(fields)
 
-/** Throws BadInputError. */
+/** Undefined if the class runs in the peer's thread. Throws BadInputError. */
 export function isolationOf(name: string, type: ActorClass, input: ActorOptions): Isolation | undefined {
   if (input.isolation === undefined) return undefined
   const given = tryRead(options, input.isolation === 'worker' ? {} : input.isolation)
@@ -40,7 +40,7 @@ export function isolationOf(name: string, type: ActorClass, input: ActorOptions)
   if (input.isolation !== 'worker') checkNames(input.isolation, fields, `${name}.options.isolation`)
   const { worker, unresponsiveMs, memoryMb } = given
   const [named, known] = [worker && String(worker), moduleOf(type)]
-  // The module that a base class names need not export its subclasses.
+  // An inherited `worker` URL comes second, because the base class's module need not export the subclass.
   const module = Object.hasOwn(type, 'options') ? (named ?? known) : (known ?? named)
   return { module, unresponsiveMs, memoryMb }
 }

@@ -3,18 +3,18 @@
 import type { Capabilities, Capability } from '../../../mesh/capabilities.ts'
 import type { ActorClass, ActorClasses } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
+import { rememberedName } from './class-origins.ts'
 import { checkModule } from './isolation.ts'
-import { rememberedName } from './modules.ts'
 import { capabilityOf, describeType, type TypeInfo } from './type-info.ts'
 import { namesOf } from './type-names.ts'
 
 /**
- * Reads a static member of actor classes that only a module understands, such as `static indexes`. Returns what other peers learn
- * of it, or throws BadInputError. It is no hook of a `Module`, because workers and attached processes check classes without a kernel.
+ * Checks a static member of a class that only a module understands, such as `static indexes`, and returns what other peers learn
+ * of it. Throws BadInputError. No hook of `Module`, because workers and attached processes check classes without a kernel.
  */
 export type Declaration = (info: TypeInfo) => Partial<Capability>
 
-/** A test mesh has no threads that load modules, and knows the names of the classes of all its peers. */
+/** Given in a test mesh, which starts no workers, and knows under which names all of its peers have their classes. */
 interface InTest {
   readonly nameOf: (type: ActorClass) => string | undefined
 }
@@ -39,7 +39,7 @@ export class ActorTypes {
     this.add(types)
   }
 
-  /** Throws like the constructor. */
+  /** Throws BadInputError, like the constructor. */
   add(types: ActorClasses): void {
     for (const [type, name] of namesOf(types)) {
       const info = this.#describe(type, name)
@@ -70,12 +70,12 @@ export class ActorTypes {
     return Object.fromEntries(this.all.map((info) => [info.name, declared(info)]))
   }
 
-  /** Also describes an unknown class, because a peer can call actors that it cannot run. */
+  /** A class that was not registered is described on the fly, because a peer can call actors that it cannot run. */
   find(type: string | ActorClass): TypeInfo | undefined {
     if (typeof type === 'string') return this.#types.get(type)
     const known = this.#classes.get(type)
     if (known !== undefined) return known
-    // A restart in a test may give the class another name at any time.
+    // Not cached: a restart in a test may register the class under another name.
     if (this.#inTest !== undefined) return this.#describe(type, this.#inTest.nameOf(type))
     const name = rememberedName(type)
     if (name !== undefined) return this.#types.get(name) ?? this.#describe(type, name)

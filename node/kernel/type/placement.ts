@@ -5,7 +5,7 @@ import { isAmount, MAX_AMOUNT } from '../../../mesh/resources.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 
-/** In the form for the registry; undefined if the type has no such option. Throws BadInputError with class and option. */
+/** The options `resources` and `owner` as the registry stores them; undefined if the type has neither. Throws BadInputError. */
 export function placementOf(type: string, { resources, owner }: ActorOptions): Placement | undefined {
   if (resources !== undefined) checkResources(resources, `${type}.options.resources`)
   if (owner !== undefined && owner !== 'head')
@@ -17,7 +17,7 @@ export function placementOf(type: string, { resources, owner }: ActorOptions): P
   return Object.keys(placement).length === 0 ? undefined : placement
 }
 
-/** Throws BadInputError. `what`: the place of the option, for the error. */
+/** Throws BadInputError. `what` names the option in the message. */
 export function checkResources(resources: Readonly<Record<string, number>>, what: string): void {
   if (isRecordOf(resources, isAmount)) return
   throw new BadInputError(
@@ -25,7 +25,7 @@ export function checkResources(resources: Readonly<Record<string, number>>, what
   )
 }
 
-/** The same for labels. */
+/** Like {@link checkResources}, for labels. */
 export function checkLabels(labels: Readonly<Record<string, string>>, what: string): void {
   if (isRecordOf(labels, isName)) return
   throw new BadInputError(
@@ -33,7 +33,7 @@ export function checkLabels(labels: Readonly<Record<string, string>>, what: stri
   )
 }
 
-/** Half of a surrogate pair would become another name on the way to the next peer. */
+/** A lone surrogate does not survive UTF-8, so the next peer would get a different name. */
 const isName = (value: unknown): boolean => typeof value === 'string' && value.isWellFormed()
 
 const isRecordOf = (value: unknown, is: (item: unknown) => boolean): boolean =>

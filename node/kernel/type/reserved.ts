@@ -4,10 +4,10 @@ import type { BuiltInType } from '../../../mesh/grants.ts'
 import { type ActorKey, actorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { BadInputError } from '../../api/errors.ts'
 
-/** All names of the mesh's own types begin with it. */
+/** The names of all built-in actor types begin with this prefix. */
 const PREFIX = 'mesh:'
 
-/** Each needs a row in mesh/grants.ts [closed-by-default]. */
+/** Compiles only for a type with a row in mesh/grants.ts, which says who may call it [closed-by-default]. */
 const builtIn = (type: BuiltInType): string => type
 
 export const CONSUMERS_TYPE = builtIn('mesh:consumers')
@@ -18,10 +18,10 @@ export const LIMITS_TYPE = builtIn('mesh:limits')
 export const RECEIPTS_TYPE = builtIn('mesh:receipts')
 export const RECHECKS_TYPE = builtIn('mesh:rechecks')
 
-/** No actor. It stands for the callbacks of gateways in an origin. */
+/** Not a real actor: the `Origin` of a gateway's callbacks has this key, so that they can be blamed for a crash. */
 export const GATEWAY = actorKey(`${PREFIX}gateway`, 'all')
 
-/** Keys, dead letters and the results of transactions are deleted by changing the actor that has them. So an erasure removes its earlier states. */
+/** These actors delete an item by changing their state, so the item stays in their history. An erasure removes that history. */
 export const erasesHistory = (actor: ActorKey): boolean =>
   actor.startsWith(PREFIX) && [KV_TYPE, DEAD_LETTERS_TYPE, RECEIPTS_TYPE].includes(typeOfActor(actor))
 
@@ -30,28 +30,27 @@ export const BUILT_IN: unique symbol = Symbol('built-in')
 
 export const isBuiltIn = (type: string | object): boolean => typeof type === 'function' && BUILT_IN in type
 
-/** A method that runs outside of any call, after each record of the actor and before its object ends. */
+/** The name of a built-in actor's method that runs outside of any call: after each record, and before the object ends. */
 export const CHANGED: unique symbol = Symbol('changed')
 
-/** The additional members of the mesh's own actors. */
 export interface BuiltInActor {
   [CHANGED]?(isEnding: boolean): void
 }
 
 export const isReserved = (type: string): boolean => type.startsWith(PREFIX)
 
-/** The runtime calls these to finish work that it has accepted. */
+/** The built-in types that the runtime itself calls to finish work that it has accepted. */
 export const isForRuntime = (type: string): boolean =>
   type === DEAD_LETTERS_TYPE || type === LIMITS_TYPE || type === CONSUMERS_TYPE
 
-/** All of the mesh's own types but the key-value store, which has data of the app. */
+/** The built-in types that hold only the runtime's bookkeeping, unlike the key-value store and the receipts. */
 export const isBookkeeping = (type: string): boolean =>
   isForRuntime(type) || type === JOBS_TYPE || type === RECHECKS_TYPE
 
 /** The mesh's own actors are left out of counts and lists, because the app has made none of them. */
 export const isCounted = ({ key }: { readonly key: ActorKey }): boolean => !key.startsWith(PREFIX)
 
-/** For a list in the order of keys: if that key is one of the mesh's own, the text that follows all of them. */
+/** Lets a listing in key order skip the built-in actors: for one of their keys, returns a text that sorts after all of them. */
 export const pastReserved = (key: string): string => (key.startsWith(PREFIX) ? 'mesh;' : key)
 
 /** Throws BadInputError for a type of the mesh's own, and says what to use instead. */
@@ -65,10 +64,10 @@ export function refuseReserved(type: string): void {
 /** `[record]`, or `[state]` from a backup: gives the actor that state. Returns the number of the new record. */
 export const RESTORE = '#restore'
 
-/** `[state]` from outside: like a restore, but it also sets the arguments of the constructor, so it takes a new object. */
+/** `[state]`: like `RESTORE`, for an imported state. Also sets the constructor's arguments, so the actor gets a new object. */
 export const IMPORT = '#import'
 
-/** `[{ force }]`: a first call without a method. `force`: also if the name was stopped. */
+/** `[{ force }]`: creates the actor without calling a method. `force`: even if an actor of that name was stopped. */
 export const CREATE = '#create'
 
 /** `[{ force }]`: gives the actor a new object. */
@@ -80,7 +79,7 @@ export const DELETE = '#delete'
 /** `[]`, in a transaction: takes the actor's lock, and returns whether it exists. */
 export const LOCK = '#lock'
 
-/** A report with all participants: makes the actor the primary of the app's transaction. */
+/** Gets the report with all participants, and makes the actor the primary of the app's transaction, which stores the decision. */
 export const COMMIT = '#commit'
 
 /** One step of the commit protocol. */

@@ -7,7 +7,7 @@ import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
 
 export type RetryPolicy = Required<RetryOptions>
 
-/** Pauses of 1, 4, 16 and 64 seconds: most of what a method needs is away only for the length of a failover. */
+/** Pauses of 1, 4, 16 and 64 seconds, because most outages that fail a method last only as long as a failover. */
 export const DEFAULT_RETRY: RetryPolicy = { attempts: 5, delayMs: 1000, factor: 4, maxDelayMs: 3_600_000 }
 
 /** `where` names the options in errors. Throws BadInputError. */

@@ -22,7 +22,7 @@ const EMPTY_LIST_BYTES = encode([]).length
 
 export const UNFIT_WORK = 'UNFIT_WORK'
 
-/** [undeclared-work-waits] */
+/** The class cannot convert the work, which then waits for a release that can [undeclared-work-waits]. */
 export class UnfitWork extends MeshError {
   constructor(message: string) {
     super(UNFIT_WORK, message, { executed: 'no' })
@@ -34,7 +34,7 @@ export interface WorkReader {
   readonly name: string
   readonly type: ActorClass
   readonly version: number
-  /** The version that its new work stores [work-knows-its-version]. */
+  /** The version that new alarms, sends and other stored work of the class are marked with [work-knows-its-version]. */
   readonly workVersion: number
 }
 
@@ -50,7 +50,7 @@ export interface StoredCall {
 export const hasArguments = (encoded: Uint8Array | undefined): encoded is Uint8Array =>
   encoded !== undefined && encoded.length > EMPTY_LIST_BYTES
 
-/** [work-knows-its-version]. Throws BadInputError if `migrateWork` is malformed. */
+/** The lowest version since which work is declared unchanged [work-knows-its-version]. Throws BadInputError for a bad entry. */
 export function workVersionOf(name: string, { migrateWork = {} }: ActorClass, version: number): number {
   const isEntry = ([from, entry]: [string, unknown]): boolean =>
     /^(0|[1-9]\d*)$/.test(from) &&
@@ -68,7 +68,7 @@ export function workVersionOf(name: string, { migrateWork = {} }: ActorClass, ve
 export const needsConversion = (reader: WorkReader, version: number | undefined): version is number =>
   version !== undefined && (version < reader.workVersion || version > reader.version)
 
-/** The arguments of the method for this class. Throws UnfitWork. */
+/** The call's arguments, converted for the version of `reader`. Throws UnfitWork. */
 export function argumentsFor(
   reader: WorkReader,
   { method, args, version }: StoredCall,
@@ -94,7 +94,7 @@ export function creatingCallFor<Call extends StoredCall>(
   }
 }
 
-export interface EncodedWork {
+interface EncodedWork {
   readonly method: string
   readonly args: Uint8Array
   /** By the names of the steps. */
@@ -135,7 +135,7 @@ const decoded = ({ method, args, results }: EncodedWork, makeRef: MakeRef): Stor
 })
 
 function encoded(work: StoredWork, { method, results }: EncodedWork): EncodedWork {
-  if (types.isPromise(work)) work.catch(() => {}) // Nobody waits for it.
+  if (types.isPromise(work)) work.catch(() => {}) // Nobody awaits the promise, so a rejection would be unhandled.
   const steps = [...results.keys()]
   const hasSteps = steps.every((step) => Object.hasOwn(work?.results ?? {}, step))
   if (work?.method !== method || !Array.isArray(work.args) || !hasSteps)

@@ -3,8 +3,7 @@
 import { types } from 'node:util'
 import type { Capability, ClassOptions, TypeEntry } from '../../../mesh/capabilities.ts'
 import { DEFAULT_REPLICAS } from '../../../mesh/log-types.ts'
-import type { ActorClass } from '../../api/actor.ts'
-import { Actor, COPY } from '../../api/actor.ts'
+import { Actor, type ActorClass, COPY } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { RESERVED_METHODS } from '../../api/class-checks.ts'
 import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
@@ -23,10 +22,10 @@ export interface TypeInfo extends TypeEntry {
   readonly maxRestarts: number
   /** Version of the class's states; 0 if it has none. */
   readonly version: number
-  /** The version that its new work stores [work-knows-its-version]. */
+  /** The version that new alarms, sends and other stored work of the class are marked with [work-knows-its-version]. */
   readonly workVersion: number
   readonly methods: ReadonlySet<string>
-  /** Also includes the methods that only the actor's own alarms may call. */
+  /** `methods`, and also those that begin with `_`, which only the actor's own alarms may call. */
   readonly allMethods: ReadonlySet<string>
   /** The {@link HOOKS} that the class has. */
   readonly hooks: ReadonlySet<string>
@@ -36,21 +35,21 @@ export interface TypeInfo extends TypeEntry {
   readonly transactions: ReadonlySet<string>
   /** The methods that create an actor. */
   readonly creates: ReadonlySet<string>
-  /** Reads of an actor that does not exist see its first state. Otherwise they fail. */
+  /** A read of an actor that does not exist sees the initial state. If false, such a read fails. */
   readonly hasStandIns: boolean
-  /** A new owner starts the actors that were awake. Others start when they are called or due. */
+  /** After a failover, the new owner starts the actors that were awake. If false, they start only when called or due. */
   readonly staysAwake: boolean
   /** The class has {@link OWN_STATE}, so its state is in its own fields. */
   readonly ownState: boolean
   /** Undefined if the actors run in the peer's thread. */
   readonly isolation: Isolation | undefined
-  /** When the change of a method is written, if that is after its answer. */
+  /** For a method that is answered before its change is written: how soon the write has to follow. */
   readonly relaxed: RelaxedOf
-  /** -1: until the time-out. */
+  /** How often a caller repeats a call whose host was lost. -1: until the call's time-out. */
   readonly maxRetries: number
   /** For sends and alarms whose method throws. */
   readonly retry: RetryPolicy
-  /** 0: never passivated. Undefined: the runtime's default. */
+  /** The idle time after which an actor is passivated. 0: never. Undefined: the runtime's default. */
   readonly idleMs: number | undefined
 }
 
@@ -61,7 +60,7 @@ const OWN_STATE: readonly string[] = ['getState', 'loadState']
 /** More replicas slow down every write, without making anything safer in practice. */
 const MAX_REPLICAS = 9
 
-/** `given`: the name for which the class was registered, if there is one. Throws BadInputError with the class and the cause. */
+/** `given`: the name under which the class was registered, if any. Throws a BadInputError that names the class and the cause. */
 export function describeType(type: ActorClass, given?: string): TypeInfo {
   checkIsActor(type, given)
   const name = given ?? type.actorName ?? type.name
@@ -106,7 +105,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     options,
     layout,
     maxRestarts: limit(name, 'maxRestarts', input.maxRestarts ?? -1, -1),
-    // Only an actor that is known to have been awake can count a crash of its host.
+    // `maxRestarts` needs this, too: a host's crash counts only against actors that are known to have been awake.
     staysAwake: layout !== 'hashed' || input.idleMs === 0 || (input.maxRestarts ?? -1) >= 0,
     creates: createsOf(name, input, methods, readOnly),
     hasStandIns: input.creates === undefined && (layout === 'hashed' || isReserved(name)),
@@ -139,7 +138,7 @@ export function optionsOf(type: ActorClass): ActorOptions {
   const ofMethods = Object.entries(inherited).filter(([name]) => ABOUT_METHODS.has(name))
   const merged: ActorOptions = { ...Object.fromEntries(ofMethods), ...own }
   const { transactions = [], readOnly } = merged
-  // `transactionsOf` says what is wrong with anything but a list.
+  // `transactionsOf` reports a `transactions` that is no list.
   if (!Array.isArray(transactions)) return merged
   const stillRead = inherited.volatile?.filter((method) => readOnly?.includes(method)) ?? []
   return {
@@ -152,23 +151,16 @@ export function optionsOf(type: ActorClass): ActorOptions {
 const ABOUT_METHODS: ReadonlySet<string> = new Set(['readOnly', 'creates', 'checkpointPerMethod'])
 
 /** What other peers learn of the class. */
-export const capabilityOf = ({
-  type,
-  version,
-  allMethods,
-  creates,
-  layout,
-  options,
-}: TypeInfo): Capability => ({
-  version,
-  ...(type.downgrade && { canDowngrade: true }),
-  methods: [...allMethods],
-  creates: [...creates],
-  layout,
-  options,
+export const capabilityOf = (info: TypeInfo): Capability => ({
+  version: info.version,
+  ...(info.type.downgrade && { canDowngrade: true }),
+  methods: [...info.allMethods],
+  creates: [...info.creates],
+  layout: info.layout,
+  options: info.options,
 })
 
-/** Resources are reserved per actor, so each needs its own shard. The mesh's own actors get one too, if they are few, so that they spread evenly. */
+/** An actor with `resources` needs a shard of its own to reserve them. So do the few built-in actors, to spread evenly. */
 const layoutOf = (name: string, { placement = {} }: ClassOptions): TypeEntry['layout'] =>
   placement.resources !== undefined || (isReserved(name) && name !== RECEIPTS_TYPE) ? 'dedicated' : 'hashed'
 
@@ -317,10 +309,10 @@ function withoutGenerators(name: string, type: ActorClass, methods: readonly str
   )
 }
 
-/** `system`: the runtime calls the method as a system call. `alarm`: the actor itself does. */
+/** Who calls: an ordinary caller, the runtime (`system`, as with `#delete`), or an alarm of the actor itself. */
 export type How = 'call' | 'system' | 'alarm'
 
-/** Throws UnknownMethodError. */
+/** Throws UnknownMethodError unless this kind of caller may call the method. */
 export function checkMethod(info: TypeInfo, method: string, how: How): void {
   if (how === 'system' && SYSTEM_CALLS.has(method)) return
   if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) return

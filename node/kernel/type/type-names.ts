@@ -1,16 +1,11 @@
-// Finds the name of an actor class in the mesh. Actors are stored under this name for years, so it comes from a key, an
-// export or `static actorName`, which no tool changes. Bundlers and minifiers do rename classes, and after the next
-// build, another class may have the name. So nothing is stored under the class's own name. That only serves to
-// call a class that other peers run, and in a test mesh.
+// Finds the name of an actor class in the mesh. Actors are stored under this name for years, so it comes from a key, an export or
+// `static actorName`, which no tool changes. Bundlers and minifiers do rename classes, so nothing is stored under a class's own
+// `name`. That name serves only to call a class that other peers run, and in a test mesh.
 
-import type { ActorClass, ActorClasses } from '../../api/actor.ts'
-import { Actor } from '../../api/actor.ts'
+import { Actor, type ActorClass, type ActorClasses } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
 
-/**
- * Each class with its given name, which is undefined in a list. Throws BadInputError if a class has
- * two names.
- */
+/** Each class with its key; the classes of a list have none. Throws BadInputError if a class has two names. */
 export function namesOf(types: ActorClasses): readonly (readonly [type: ActorClass, name?: string])[] {
   if (isList(types)) return types.map((type) => [type])
   const names = new Map<ActorClass, string>()

@@ -1,17 +1,17 @@
-// Remembers from which file a class of actors was loaded, and which type a copy of a class stands for.
+// Remembers from which file an actor class was loaded, and under which type name it was registered.
 
 import { fileURLToPath } from 'node:url'
 import type { ActorClass, ActorClasses } from '../../api/actor.ts'
 
 const modules = new WeakMap<ActorClass, string>()
 
-export const remember = (type: ActorClass, url: string): void => void modules.set(type, url)
+export const rememberModule = (type: ActorClass, url: string): void => void modules.set(type, url)
 
 export const moduleOf = (type: ActorClass): string | undefined => modules.get(type)
 
 const names = new WeakMap<ActorClass, string>()
 
-/** Frameworks evaluate a module several times, and again after each edit. Each copy of a class then stands for its key. */
+/** Frameworks evaluate a file several times, and again after each edit. Each copy of a class stands for the type of its key. */
 export function rememberNames(types: Readonly<Record<string, ActorClass>>): void {
   for (const [name, type] of Object.entries(types)) if (typeof type === 'function') names.set(type, name)
 }
