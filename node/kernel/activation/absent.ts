@@ -8,46 +8,61 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding, isKept, isTombstone } from '../../../checkpoint/records/records.ts'
-import { actorOfCaller } from '../../../mesh/ids.ts'
+import { actorCaller, actorOfCaller } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { calledBack, callerGone, notFound, recreated, wasStopped } from '../call/call-errors.ts'
-import { type Answer, type CallFrame, errorAnswer, refusal } from '../messages/frames.ts'
+import { type Answer, type CallFrame, errorAnswer, type Reply, refusal } from '../messages/frames.ts'
 import { CREATE, isReserved } from '../type/reserved.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
-import { type ActorModule, systemMethodOf } from './actor-module.ts'
+import type { ActivationLog, ActivationParts } from './activation-log.ts'
+import { systemMethodOf } from './actor-module.ts'
 import { rememberedAnswer, storedError } from './answered-calls.ts'
 import { isSend } from './callers.ts'
 import { diskFullAnswer, mayGrow, permitFor } from './full-disk.ts'
 import { answerOfKey } from './keyed-calls.ts'
-import { type PendingCall, TOO_LATE } from './pending-calls.ts'
+import type { ActorParts } from './live-actor-init.ts'
+import { type PendingCall, TOO_LATE, tell } from './pending-calls.ts'
 import { answerToRerun } from './reruns.ts'
-import type { HostServices } from './services.ts'
-import { optionsOfAdminCall } from './system-calls.ts'
+import { isAdminCall, optionsOfAdminCall } from './system-calls.ts'
 
-/** [only-creators-create] */
+/** A token that changes whenever the name gets another actor, or loses its actor. */
+export const absenceOf = (log: ActorLog | undefined): string => `${log?.incarnation ?? 0} ${log?.absence}`
+
+/** Whether the call may create its actor [only-creators-create]. */
 export const mayCreate = (info: TypeInfo, { system, alarm, method, mustExist }: CallFrame): boolean =>
   system ? method === CREATE : !alarm && !mustExist && info.creates.has(method)
 
-/** Only `createActor` gives the name of a stopped actor to a new one. */
-export const isStoppedFor = (log: ActorLog | undefined, frame: CallFrame): boolean =>
+/** Whether the name is kept for a stopped actor, and refuses this call. Only `createActor` may reuse such a name. */
+const isStoppedFor = (log: ActorLog | undefined, frame: CallFrame): boolean =>
   isKept(log) && !(frame.system && frame.method === CREATE && optionsOfAdminCall(frame).force)
 
-/** The incarnation that has sent this to itself, if it is such a send [own-sends-end-with-actor]. */
+/** For a send of an actor to itself: the incarnation that made the send [own-sends-end-with-actor]. */
 export function ownSenderOf({ id, actor }: CallFrame): number | undefined {
   const sender = isSend(id) ? actorOfCaller(id.caller) : undefined
   return sender?.actor === actor ? sender.incarnation : undefined
 }
 
-/** Undefined if the call needs an object. */
+type ClassParts = Pick<ActivationParts, 'info' | 'services' | 'modules'>
+
+/** The error for a call that neither the class nor a module has a method for. */
+export function ifUnknownMethod({ info, modules }: ClassParts, frame: CallFrame): Answer | undefined {
+  const kind = frame.system ? 'system' : frame.alarm ? 'alarm' : 'call'
+  try {
+    if (!systemMethodOf(modules, frame)) checkMethod(info, frame.method, kind)
+    return undefined
+  } catch (error) {
+    return errorAnswer(error)
+  }
+}
+
+/** Undefined if the call needs an object, or is an admin call. */
 export function answerWithoutObject(
   { frame, deadline }: PendingCall,
   log: ActorLog | undefined,
-  {
-    info,
-    services,
-    modules,
-  }: { readonly info: TypeInfo; readonly services: HostServices; readonly modules: readonly ActorModule[] },
+  parts: ClassParts,
 ): Answer | 'stand in' | undefined {
-  const { actor, method, key, system } = frame
+  const [{ actor, method, key, system }, { info, services }] = [frame, parts]
+  if (isAdminCall(frame)) return undefined
   if (deadline <= services.clock.now()) return TOO_LATE
   const haltedBy = log?.taskQueue.health.haltedBy ?? ''
   const isStopped = isStoppedFor(log, frame)
@@ -63,20 +78,82 @@ export function answerWithoutObject(
   if (haltedBy !== '') return { kind: 'retry', why: haltedBy, isHalted: true }
   if (isStopped) return refusal(wasStopped(actor))
   if (frame.alarm || ownSenderOf(frame) !== undefined) return refusal(recreated(actor))
-  try {
-    if (!systemMethodOf(modules, frame)) checkMethod(info, method, system ? 'system' : 'call')
-  } catch (error) {
-    return errorAnswer(error)
-  }
+  const unknown = ifUnknownMethod(parts, frame)
+  if (unknown !== undefined) return unknown
   if (frame.init?.length === 0) return { kind: 'retry', why: 'it does not exist any more', needsInit: true }
   const isCallback = actorOfCaller(frame.id.caller)?.actor === actor // [own-sends-end-with-actor]
   if (mayCreate(info, frame)) {
     if (isCallback && !system) return refusal(calledBack(actor))
     const { quota } = services.mesh
-    // Even a first call that is discarded leaves a tombstone. But there are only so many parts of the mesh.
+    // On a full disk, create nothing: even a discarded first call leaves a tombstone. The mesh's own actors are few, so they may.
     const mayBegin = mayGrow(permitFor(frame, quota)) || isReserved(info.name)
     return mayBegin ? undefined : diskFullAnswer(quota)
   }
   if (info.hasStandIns && info.readOnly.has(method) && !frame.mustExist) return 'stand in'
   return refusal(notFound(actor, info.creates, isCallback || log?.absence === 'deleted'))
+}
+
+export interface AbsentParts extends ActivationParts {
+  /** Answers a read of an actor that does not exist. */
+  readonly standIn: (frame: CallFrame, reply: Reply) => void
+}
+
+/** Answers the queued calls up to the first that needs an object. `delivered`: see `Outcomes.delivered`. */
+export async function answerQueued(parts: AbsentParts, delivered: () => Promise<void>): Promise<undefined> {
+  const { pending, log } = parts
+  const answers = new Map<PendingCall, Answer>()
+  for (let call = pending.first; call !== undefined; call = pending.first) {
+    const answer = answerWithoutObject(call, log.now, parts)
+    if (answer === undefined) break
+    const taken = must(pending.next(), 'the first queued call')
+    if (answer !== 'stand in') answers.set(taken, withAbsence(log, taken, answer))
+    else passToStandIn(parts, taken)
+  }
+  // Another owner may have created or restarted the actor by now [durable-before-output].
+  if (answers.size > 0) await log.confirmed()
+  // A result may be that of a transaction whose participant has no host. Other calls, such as a restart, must not wait for it.
+  for (const [call, answer] of answers)
+    if (answer.kind === 'result' && log.now?.taskQueue.decisions.length)
+      void delivered().then(() => pending.answer(call, answer))
+    else pending.answer(call, answer)
+}
+
+/** Adds the token with which a transaction checks at its commit that the actor is still absent. */
+function withAbsence(log: ActivationLog, { frame }: PendingCall, answer: Answer): Answer {
+  if (frame.transaction === undefined || answer.kind !== 'error' || log.living) return answer
+  const absent = { actor: frame.actor, found: 'absent', token: absenceOf(log.now), writes: 0 } as const
+  return { ...answer, report: { participants: [absent], workMs: 0 } }
+}
+
+/** Answers the calls that stem from the last sends of a deleted actor. Its tombstone waits for those sends. */
+export async function answerCallbacks(parts: AbsentParts, goesOn: () => boolean): Promise<void> {
+  const { pending, log } = parts
+  const self = actorCaller(log.entry.key, log.entry.incarnation)
+  const callbacks = [...pending.waiting].filter(({ frame }) => frame.id.caller === self)
+  if (callbacks.length > 0) await log.confirmed() // [durable-before-output]
+  for (const call of callbacks) {
+    const answer = call.isQueued && goesOn() ? answerWithoutObject(call, log.now, parts) : undefined
+    if (answer === 'stand in') passToStandIn(parts, call)
+    else if (answer !== undefined) pending.answer(call, answer)
+  }
+}
+
+function passToStandIn({ log, pending, standIn }: AbsentParts, call: PendingCall): void {
+  const frame = { ...call.frame, absence: absenceOf(log.now) }
+  if (pending.drop(call)) standIn(frame, (answer) => tell(call, answer))
+}
+
+/** Undefined if a provisional actor may run the call. Some reads may run, because the creating call may be waiting for them. */
+export function refusalWhileProvisional({ info, log }: ActorParts, frame: CallFrame): Error | undefined {
+  if (isAdminCall(frame)) return undefined
+  if (isStoppedFor(log, frame)) return wasStopped(frame.actor)
+  if (frame.transaction || mayCreate(info, frame)) return undefined
+  const mayRead = info.readOnly.has(frame.method) && (info.hasStandIns || frame.chain.includes(frame.actor))
+  return mayRead && !frame.mustExist ? undefined : notFound(frame.actor, info.creates)
+}
+
+/** Whether the call would create the actor with other constructor arguments than the provisional actor has. */
+export function createsAnother({ info, log: { init } }: ActorParts, { frame }: PendingCall): boolean {
+  const isAlike = init && frame.init ? Buffer.compare(init, frame.init) === 0 : init === frame.init
+  return !isAlike && mayCreate(info, frame)
 }

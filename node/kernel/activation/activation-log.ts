@@ -8,10 +8,18 @@ import { ActorLog, type ActorLogOptions, type LogContents } from '../../../check
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
 import { type Link, linksOf } from '../../../checkpoint/records/links.ts'
-import { BEGINNING, isKept, isTombstone, NEVER, type Place } from '../../../checkpoint/records/records.ts'
+import {
+  BEGINNING,
+  isEnding,
+  isKept,
+  isTombstone,
+  NEVER,
+  type Place,
+} from '../../../checkpoint/records/records.ts'
 import type { Stored } from '../../../checkpoint/records/replay.ts'
 import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
-import { invariant } from '../../../mesh/invariant.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
+import { registryOf } from '../../driver/mesh-handle.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import { SegmentUnreachable } from '../storage/read/journal-reader.ts'
 import { isExpired, type Passive } from '../storage/read/passive.ts'
@@ -20,6 +28,8 @@ import type { JournalSide } from '../storage/write/journal-writer.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { DELETE } from '../type/reserved.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import type { ActorModule } from './actor-module.ts'
 import type { PendingCalls } from './pending-calls.ts'
 import type { HostServices } from './services.ts'
 import { optionsOfAdminCall } from './system-calls.ts'
@@ -37,28 +47,37 @@ export interface ActivationLogInit extends Required<Pick<ActorLogOptions, 'stays
   readonly pending: Pick<PendingCalls, 'report' | 'waiting'>
 }
 
-/** Whether a read that has failed for so long is no longer worth waiting for. Only an absent peer can return. */
+/** The parts of an activation that work with or without an object. */
+export interface ActivationParts {
+  readonly info: TypeInfo
+  readonly services: HostServices
+  readonly modules: readonly ActorModule[]
+  readonly log: ActivationLog
+  readonly pending: PendingCalls
+}
+
+/** Whether to give up on a read that has failed for `forMs`. Only an unreachable segment can come back by itself. */
 const isLasting = (error: unknown, forMs: number): boolean =>
   !(error instanceof SegmentUnreachable) || forMs >= LAST_READ_MS
 
 /** How far an actor's records are acknowledged. */
 export interface Saved {
   readonly durable: number
-  /** Records beyond that. */
+  /** The number of records after `durable`. */
   readonly unsaved: number
 }
 
 export class ActivationLog {
-  /** Its incarnation is that of the log. */
+  /** `entry.incarnation` follows that of the current log. */
   entry: ActorEntry
   isLoaded = false
-  /** Where it was found, if that was a segment. */
+  /** The newest records of the current log, if the load has found them in a segment. */
   found: Newest | undefined
   /** When an actor of the name last ended here, on the monotonic clock. */
   endedAt = Number.NEGATIVE_INFINITY
   readonly #init: ActivationLogInit
   #loading: Promise<void> | undefined
-  /** Why the load may never end. */
+  /** The error of a load that keeps failing, and may never end. */
   #unreadable: unknown
   #log: ActorLog | undefined
   /** The log's sequence number when it was loaded. */
@@ -71,9 +90,13 @@ export class ActivationLog {
     this.#init = init
   }
 
-  /** Undefined until it is loaded, and if the name has no record. */
+  /** The current log. Undefined before the load, and if the name has no record. */
   get now(): ActorLog | undefined {
     return this.#log
+  }
+  /** Like {@link now}, where the name is known to have a record. */
+  get existing(): ActorLog {
+    return must(this.#log, 'the log of an actor')
   }
   /** Like {@link now}, but undefined for a tombstone. */
   get living(): ActorLog | undefined {
@@ -87,7 +110,7 @@ export class ActivationLog {
   get hasWritten(): boolean {
     return this.#log?.sequence !== this.#loadedAt
   }
-  /** Its records have everything, say when it has to wake, and are worth reading again. */
+  /** Whether the actor may sleep without a new record: its records are complete, have its wake time, and are cheap to read. */
   get isSaved(): boolean {
     const log = this.#log
     return log === undefined || (log.isSaved && !(this.hasWritten && log.isScattered))
@@ -96,13 +119,13 @@ export class ActivationLog {
   get endedWithCall(): boolean {
     return this.#recovered?.endsWithCall === true
   }
-  /** Its last record at a former owner shows that it was not passivated. False once it has served here. */
+  /** The last record at a former owner shows that the actor was not passivated. False once the actor has served here. */
   get wasAwake(): boolean {
     return this.#recovered !== undefined && this.#recovered.wakeAt === undefined
   }
-  /** The same, and that owner did not hand it over. */
+  /** Like {@link wasAwake}, and the former owner did not hand the actor over. */
   get wasLost(): boolean {
-    return this.wasAwake && this.#recovered!.kind !== 'handOver'
+    return this.wasAwake && this.#recovered?.kind !== 'handOver'
   }
   get side(): JournalSide {
     return this.#init.services.journals.side(this.entry.options.class)
@@ -122,7 +145,7 @@ export class ActivationLog {
     }
   }
 
-  /** Resolves with the reason if its records are there, but make no sense. Otherwise with undefined, once it is loaded. */
+  /** Resolves with the error if the records are reachable but cannot be decoded. Otherwise resolves with undefined. */
   unreadable(): Promise<unknown> {
     return this.loadIfReadable().then(
       () => undefined,
@@ -165,12 +188,12 @@ export class ActivationLog {
       sequence: 0,
       bytes,
       absence: 'provisional',
-      endedAt: isKept(this.#log) ? this.#log!.endedAt : undefined,
+      endedAt: isKept(this.#log) ? this.existing.endedAt : undefined,
       changedAt: this.#log ? this.#log.changedAt : BEGINNING,
     })
   }
 
-  /** Writes the first record, unless the log has begun. */
+  /** Makes `log` the current log and writes its first record, unless that has happened already. */
   begin(log: ActorLog): ActorLog {
     if (log === this.#log) return log
     const { owner } = this.#init
@@ -181,12 +204,13 @@ export class ActivationLog {
     return log
   }
 
-  /** Replaces a deleted actor by its tombstone. Resolves when that is acknowledged. */
+  /** Replaces the log of a deleted actor by its tombstone. Resolves when the tombstone is acknowledged. */
   async writeTombstone(signal: AbortSignal): Promise<void> {
     const { clock } = this.#init.services
-    const log = this.#log!
+    const log = this.existing
     while (log.durable < log.sequence) await this.written() // Compaction may add a snapshot meanwhile.
     signal.throwIfAborted()
+    invariant(isEnding(log), 'a tombstone follows the record of a deletion')
     const { calls, keys, unrecorded, sequence, absence, incarnation } = log
     this.#replace(
       this.#make(incarnation, {
@@ -202,15 +226,15 @@ export class ActivationLog {
       }),
     )
     this.endedAt = clock.now()
-    await this.#log!.writeSnapshot()
+    await this.existing.writeSnapshot()
     await this.written()
   }
 
-  /** Before a copy: drops expired keys, and the answers that an erasure is to remove. Returns whether there were such answers. */
+  /** Before a copy: drops expired keys, and the answers that an erasure has to remove. True if there were such answers. */
   eraseAnswers(): boolean {
     const [log, { mesh, clock }] = [this.#log, this.#init.services]
     log?.keys?.forget(clock.wall()) // Otherwise an actor that gets no more calls would keep their results for ever.
-    if (log === undefined || !mesh.registry!.erasure.answers) return false
+    if (log === undefined || !registryOf(mesh).erasure.answers) return false
     return eraseAnswers(log, isTombstone(log) ? log.sequence : 0)
   }
 
@@ -227,7 +251,7 @@ export class ActivationLog {
     await this.#log?.vacate(goes, read, check)
   }
 
-  /** Where the state was restored from. Returned once; undefined if it was here all the time. */
+  /** Where the state was restored from. Only the first call gets that; undefined if the actor has not come from another owner. */
   takeRecovered(): Pick<RestoredFrom, 'sequence' | 'segment'> | undefined {
     const recovered = this.#recovered
     this.#recovered = undefined
@@ -235,6 +259,7 @@ export class ActivationLog {
   }
 
   #replace(log: ActorLog): void {
+    invariant(log.incarnation >= (this.#log?.incarnation ?? 0), 'incarnations only grow', this.#init.owner)
     this.#log?.fail(new Error(`${this.entry.key} has another log by now`))
     this.#log = log
     this.#loadedAt = undefined
@@ -249,7 +274,7 @@ export class ActivationLog {
     const { isGone, makeRef } = services
     contents.calls.forget(isGone)
     contents.unrecorded?.forget(isGone)
-    // A backup leaves out all that came before their last snapshot [backup-omits-deleted].
+    // Always snapshots: a backup leaves out only what came before an actor's last snapshot [backup-omits-deleted].
     const isAlwaysWhole = isTombstone(contents) || entry.key === DEAD_LETTERS
     const taskQueue = contents.taskQueue ?? new TaskQueue(services.sections)
     const options: ActorLogOptions = {
@@ -282,7 +307,7 @@ export class ActivationLog {
       } catch (error) {
         if (this.#failure !== undefined) throw this.#failure.error
         const problem = isError(error) ? error.message : String(error)
-        pending.report(problem) // [no-segment-skipped]
+        pending.report(problem) // Wait: an unread segment may have the actor [no-segment-skipped].
         // Logged even if nobody waits: an absent peer can return, but an unreadable record does not repair itself.
         if (!(error instanceof SegmentUnreachable) && problem !== last)
           services.warn(this.entry, 'reading back an actor failed; it waits', error)
@@ -311,14 +336,8 @@ export class ActivationLog {
         unrecorded: new CallTable(),
         keys: undefined,
       }
-    this.#replace(
-      this.#make(found.incarnation, {
-        ...contents,
-        ...forgotten,
-        changedAt: read.changedAt ?? this.#placeOf(found),
-        written: found,
-      }),
-    )
+    const changedAt = read.changedAt ?? this.#placeOf(found)
+    this.#replace(this.#make(found.incarnation, { ...contents, ...forgotten, changedAt, written: found }))
     this.#loadedAt = sequence
     if ('segment' in found) this.found = found
     if (segment === undefined || segment.epoch >= this.entry.epoch) return
@@ -326,10 +345,10 @@ export class ActivationLog {
       this.#recovered = { sequence, segment, endsWithCall, kind, wakeAt }
   }
 
-  /** That of the last record. */
+  /** The position of the last record. */
   #placeOf(found: Link): Place | undefined {
     const ordinal = this.#init.services.journals.ordinalOf(found.journal)
-    return ordinal === undefined ? undefined : [ordinal, found.blocks.at(-1)!]
+    return ordinal === undefined ? undefined : [ordinal, must(found.blocks.at(-1), 'the block of a record')]
   }
 
   get #isAbandoned(): boolean {
@@ -346,12 +365,9 @@ export class ActivationLog {
   }
 
   #giveUp(error: unknown): void {
-    this.#init.services.warn(
-      this.entry,
-      'an actor ends unread. If it had undelivered sends, they are lost',
-      error,
-    )
-    this.#init.services.ranges?.replaced(this.entry.key)
+    const { services } = this.#init
+    services.warn(this.entry, 'an actor ends unread. If it had undelivered sends, they are lost', error)
+    services.ranges?.replaced(this.entry.key)
     const contents = { state: {}, calls: new CallTable(), sequence: 0, absence: 'deleting' } as const
     this.#replace(this.#make(this.nextEntry().incarnation, contents))
     this.isLoaded = true

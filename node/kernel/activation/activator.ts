@@ -9,8 +9,10 @@ import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
 import type { Health } from '../../../checkpoint/records/task-queue.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { awaitsOlderClass } from '../../../mesh/registry/migrations.ts'
 import { actorActivated } from '../../api/channels.ts'
+import { registryOf } from '../../driver/mesh-handle.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { notCreated } from '../call/call-errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
@@ -22,37 +24,28 @@ import { textOf } from '../messages/remote-error.ts'
 import { isA } from '../messages/thrown.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { creatingCallFor, needsConversion, UnfitWork } from '../type/stored-work.ts'
-import type { TypeInfo } from '../type/type-info.ts'
-import type { ActivationLog } from './activation-log.ts'
-import type { ActorModule } from './actor-module.ts'
-import type { Converter } from './converter.ts'
+import type { ActivationParts } from './activation-log.ts'
+import { type Converter, convertFor, heldAnswer } from './converter.ts'
 import { afterFailure, clipped, forgiven, STEADY_MS } from './health.ts'
-import { convertFor, heldAnswer } from './held-work.ts'
 import { LiveActor } from './live-actor.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { actorHere } from './measured.ts'
-import type { PendingCall, PendingCalls } from './pending-calls.ts'
+import type { PendingCall } from './pending-calls.ts'
 import { type EndPoisonCheck, quarantineReason, START } from './poison-checks.ts'
-import type { HostServices } from './services.ts'
 import { TakenBack } from './shard-reports.ts'
 import { mayBeRetry } from './suspects.ts'
-import { checkInit, endOf, UnreadableArguments } from './system-calls.ts'
+import { checkInit, deletionOf, UnreadableArguments } from './system-calls.ts'
 
 /** Pauses after starts that throw. The longest is short enough that a repaired actor is soon back. */
 const PAUSE_FIRST_MS = 50
 export const START_MOST_MS = 15_000
-/** After more crashes in a row, a shard's actors pause before they start. Usually the peers are to blame, so not for long. */
+/** Beyond this many crashes in a row, a shard's actors pause before they start. Only briefly: usually the peers are to blame. */
 const FREE_CRASHES = 3
 const CRASH_PAUSE_MS = 500
 /** How often to look whether a start that was quarantined may be retried. */
 const QUARANTINE_POLL_MS = 1000
 
-export interface ActivatorInit {
-  readonly info: TypeInfo
-  readonly services: HostServices
-  readonly modules: readonly ActorModule[]
-  readonly log: ActivationLog
-  readonly pending: PendingCalls
+export interface ActivatorInit extends ActivationParts {
   readonly converter: Converter
   readonly delegate: LiveActorInit['delegate'] & {
     readonly live: LiveActor | undefined
@@ -63,13 +56,13 @@ export interface ActivatorInit {
 interface Failure {
   readonly what: 'its object' | 'its constructor' | 'onActivate'
   readonly cause: string
-  /** The class cannot use the state. Another release may, so that is no reason to halt. */
+  /** The class cannot use the stored state. Another release may, so this failure does not count towards a halt. */
   readonly isUnfit?: boolean
-  /** Its thread was ended to stop cancelled work, which counts as no failure. */
+  /** The object's thread was ended to stop cancelled work, which counts as no failure. */
   readonly wasCancelled?: boolean
   /** The call for which a new actor was being made. */
   readonly creator?: PendingCall | undefined
-  /** For a creator that waits for another release. */
+  /** The answer for `creator` if its arguments have to wait for another release. */
   readonly answer?: Answer
 }
 
@@ -86,7 +79,7 @@ export class Activator {
     this.#init = init
   }
 
-  /** The serving object was lost, and that is not counted yet. */
+  /** The serving object was lost, and {@link pause} has not counted that yet. */
   get hasLost(): boolean {
     return this.#failure?.what === 'its object' && !this.#failure.wasCancelled
   }
@@ -101,7 +94,7 @@ export class Activator {
     this.#report(entry, log.now)
   }
 
-  /** Rejects only if the signal is aborted. */
+  /** Makes one attempt at an object, which {@link take} then returns. Rejects only if `signal` is aborted. */
   async start(signal: AbortSignal): Promise<'failed' | undefined> {
     const { services, log, pending } = this.#init
     const since = services.clock.now()
@@ -112,12 +105,12 @@ export class Activator {
     let endPoisonCheck: EndPoisonCheck | undefined
     let live: LiveActor | undefined
     try {
-      // The new object takes all earlier records as acknowledged [send-open-until-removed].
+      // Wait for the log, because the new object assumes that all earlier records are acknowledged [send-open-until-removed].
       await (living ? living.whenDurable(living.changed) : services.reports.reserve(entry, signal))
-      if (!living) await log.written() // [tombstone-before-next-life]: a roll may have written it again
-      if (services.mesh.registry!.shards.types.get(this.#init.info.name)?.downgradeTo !== undefined)
+      if (!living) await log.written() // [tombstone-before-next-life]: compaction may be writing the tombstone again
+      if (registryOf(services.mesh).shards.types.get(this.#init.info.name)?.downgradeTo !== undefined)
         await this.#awaitOwnClass(entry, signal)
-      endPoisonCheck = await this.#clearance(entry, () => signal.throwIfAborted())
+      endPoisonCheck = await this.#checkPoison(entry, () => signal.throwIfAborted())
       if (creator) creator.frame = this.#converted(entry, creator.frame)
       const init = (living ? living.init : creator?.frame.init && kept(creator.frame.init)) ?? NO_ARGUMENTS
       // Hundreds of actors may have waited for the same block, and their code must not all run at once.
@@ -132,7 +125,7 @@ export class Activator {
     } catch (error) {
       live?.end()
       signal.throwIfAborted()
-      // A downgrade has overtaken this attempt, which has stored nothing. The next one waits for its end.
+      // A downgrade has overtaken this attempt, which has stored nothing. The next attempt waits in `#awaitOwnClass`.
       if (isA(error, TakenBack) && what === 'its constructor') return this.start(signal)
       if (creator && what === 'its constructor' && isA(error, UnfitWork)) {
         this.#failure = { what, cause: error.message, creator, answer: heldAnswer(creator.frame, error) }
@@ -149,7 +142,7 @@ export class Activator {
     }
   }
 
-  /** A send brings the arguments for the constructor of the version that has stored it. Throws UnfitWork. */
+  /** A stored send has constructor arguments for the release that stored it. Converts those, or throws UnfitWork. */
   #converted(entry: ActorEntry, frame: CallFrame): CallFrame {
     const { info, services } = this.#init
     if (!needsConversion(info, frame.version)) return frame
@@ -158,14 +151,14 @@ export class Activator {
     )
   }
 
-  /** An actor that has slept with held work still has that work, so its notice stays. */
+  /** Updates the actor's notice, unless that is about work that waits for another release: sleep has not changed such work. */
   #report(entry: ActorEntry, log: ActorLog | undefined): void {
     const { reports, taskQueue } = this.#init.services
     if (!taskQueue.sleepers.hasHeld(entry.key)) void reports.status(entry, log)
   }
 
   take(): LiveActor {
-    const live = this.#started!
+    const live = must(this.#started, 'the started object')
     this.#started = undefined
     return live
   }
@@ -174,7 +167,7 @@ export class Activator {
   async pause(signal: AbortSignal): Promise<undefined> {
     const { info, services, log, pending } = this.#init
     const { entry, living } = log
-    const { what, cause, isUnfit, wasCancelled, creator, answer } = this.#failure!
+    const { what, cause, isUnfit, wasCancelled, creator, answer } = must(this.#failure, 'the failure')
     this.#failure = undefined
     if (wasCancelled) return
     if (services.clock.now() - this.#servedAt >= STEADY_MS) this.#streak = undefined
@@ -182,9 +175,9 @@ export class Activator {
     this.#streak ??= { count: 0, pause: new Backoff(PAUSE_FIRST_MS, START_MOST_MS) }
     const isUsedUp = ++this.#streak.count > info.maxRestarts && info.maxRestarts >= 0
     const hasDeletedItself = isEnding(living)
-    // A first start that fails leaves nothing, also if its log has begun [first-success-creates].
-    if (creator && living && !hasDeletedItself) living.commit(undefined, undefined, endOf(living))
-    // If the very first object cannot be made, no later one can. With a stored state, the cause may be repaired.
+    // A failed first start leaves no actor, even if `onActivate` has begun its log [first-success-creates].
+    if (creator && living && !hasDeletedItself) living.commit(undefined, undefined, deletionOf(living))
+    // Fail the creating call: its arguments would break each further attempt too. Only an actor with a stored state keeps trying.
     if (creator && (what === 'its constructor' || isUsedUp || hasDeletedItself)) {
       this.#streak = undefined
       await log.confirmed()
@@ -201,14 +194,14 @@ export class Activator {
     await (living?.taskQueue.health.haltedBy ? told : sleep(services.clock, this.#streak.pause.next()))
   }
 
-  /** Only with `maxRestarts`. Otherwise the count is unused, and a start that always fails would fill the history. */
+  /** Records `health` only if the class has `maxRestarts`. Otherwise a start that always fails would fill the history. */
   #record(health: Health): void {
     const { info, log } = this.#init
-    if (info.maxRestarts >= 0) log.living!.commit(undefined, undefined, [['health', health]])
+    if (info.maxRestarts >= 0) log.existing.commit(undefined, undefined, [['health', health]])
   }
 
   /** If this start may have crashed earlier hosts, backs off and registers it for a poison check (poison-checks.ts). */
-  async #clearance(entry: ActorEntry, check: () => void): Promise<EndPoisonCheck | undefined> {
+  async #checkPoison(entry: ActorEntry, check: () => void): Promise<EndPoisonCheck | undefined> {
     const { info, services, log, pending } = this.#init
     const { poisonChecks, clock, warn } = services
     const pauseMs = CRASH_PAUSE_MS * Math.min(2, (entry.crashes ?? 0) - FREE_CRASHES)
@@ -216,9 +209,9 @@ export class Activator {
       pending.report(`its host was lost again and again; it is started in ${pauseMs} ms`)
       await sleep(clock, pauseMs)
     }
-    // With `ownState`, each call that throws restarts the object without a record, so the last record proves nothing.
-    // Nor does a passivation leave a record, after which `onActivate` has run with a state that it had never seen.
-    // A constructor can have run there only for work that now comes again.
+    // A start may have caused the crash although the last record is a call. With `ownState`, each throw restarts the object.
+    // Also after a passivation, since waking leaves no record: `onActivate` may have met a state that it had never seen.
+    // But without that hook only a constructor has run, and only for work that is being retried now.
     const isForNewCalls =
       pending.first !== undefined &&
       !Iterator.from(pending.waiting).some(({ frame }) => mayBeRetry(entry, services, frame))
@@ -237,19 +230,19 @@ export class Activator {
     return undefined
   }
 
-  /** [downgrade-is-final]. The shard moves as soon as a host has the older class. */
+  /** Waits while a downgrade forbids this class version [downgrade-is-final]. The shard moves once a host has the older class. */
   async #awaitOwnClass({ key }: ActorEntry, signal: AbortSignal): Promise<void> {
     const { info, services, pending } = this.#init
     for (; ; await sleep(services.clock, QUARANTINE_POLL_MS)) {
       signal.throwIfAborted()
-      const { registry } = services.mesh
-      const shard = registry!.shards.of(key)
-      if (shard === undefined || !awaitsOlderClass(registry!, shard, info.version)) return
+      const registry = registryOf(services.mesh)
+      const shard = registry.shards.of(key)
+      if (shard === undefined || !awaitsOlderClass(registry, shard, info.version)) return
       pending.report(new TakenBack(info.name, info.version).message)
     }
   }
 
-  /** Makes an object from the stored state, or from what its constructor sets. It does not serve yet. */
+  /** Makes an object from the stored state, or from what its constructor sets. The object does not serve yet. */
   async #make(entry: ActorEntry, first: Uint8Array, signal: AbortSignal): Promise<LiveActor> {
     const { info, services, log: stored, converter } = this.#init
     signal.throwIfAborted()
@@ -261,6 +254,7 @@ export class Activator {
     const { lost, strayed } = this.#handlers(entry)
     const context = services.context({ ...entry, restarts }, restored)
     let executor: Executor | undefined
+    const opened = (): Executor => must(executor, 'the executor of a start')
     const construct = async (init: Uint8Array = NO_ARGUMENTS): Promise<object> => {
       executor = await services.openExecutor({ info, context, init, signal, lost, strayed })
       signal.throwIfAborted()
@@ -272,12 +266,12 @@ export class Activator {
       const state = await construct(first)
       await services.reports.announce(entry, info.version, signal) // [owner-can-read-state]
       const contents = { state, version: info.version, fields: fieldsOf(state), init: first }
-      return stored.fresh(entry, contents, executor!.initial.length)
+      return stored.fresh(entry, contents, opened().initial.length)
     }
     try {
       const log = await (living ? converter.starting(living, construct, signal) : fresh())
-      const live = this.#liveActor(entry, executor!, log, restored)
-      await executor!.begin(versionOf(log), living === undefined)
+      const live = this.#liveActor(entry, opened(), log, restored)
+      await opened().begin(versionOf(log), living === undefined)
       signal.throwIfAborted()
       return live
     } catch (error) {
@@ -286,7 +280,7 @@ export class Activator {
     }
   }
 
-  // Closures that last as long as the actor are made apart from `#make`. There they would keep its signal in memory.
+  // Closures that last as long as the actor are made outside of `#make`, where they would keep its `signal` in memory.
 
   #handlers(entry: ActorEntry): Pick<ExecutorInit, 'lost' | 'strayed'> {
     return {
@@ -332,11 +326,12 @@ export class Activator {
     live.executor.check()
     const isDiscarded = live.log.absence === 'discarding' && !live.restored
     log.begin(live.log)
-    // Otherwise the waiting call would make and delete one actor after the other.
+    // Count this as a failure. Otherwise the waiting call would make and delete one actor after the other.
     if (isDiscarded) throw new Error('it has called deleteSelf() before the actor existed')
     const { entry } = log
     const { restored } = live
     this.#servedAt = services.clock.now()
+    const durationMs = this.#servedAt - since
     pending.report('')
     this.#report(entry, live.log)
     if (live.log.taskQueue.health.failures > 0)
@@ -344,17 +339,9 @@ export class Activator {
         if (delegate.live === live) this.#record(forgiven(live.log.taskQueue.health))
       })
     if (actorActivated.hasSubscribers)
-      actorActivated.publish({
-        ...actorHere(entry, services.mesh.self),
-        restored,
-        durationMs: this.#servedAt - since,
-      })
-    services.events.started?.({
-      actor: entry.key,
-      incarnation: entry.incarnation,
-      epoch: entry.epoch,
-      restored,
-    })
+      actorActivated.publish({ ...actorHere(entry, services.mesh.self), restored, durationMs })
+    const { key: actor, incarnation, epoch } = entry
+    services.events.started?.({ actor, incarnation, epoch, restored })
     const recovered = log.takeRecovered()
     if (recovered !== undefined) services.reportRecovered(entry, recovered)
     signal.throwIfAborted() // An event listener may have aborted the start.
@@ -367,7 +354,7 @@ export class Activator {
     let what: Failure['what'] = 'its constructor'
     let endPoisonCheck: EndPoisonCheck | undefined
     try {
-      endPoisonCheck = await this.#clearance(log.entry, () => live.executor.check())
+      endPoisonCheck = await this.#checkPoison(log.entry, () => live.executor.check())
       await live.executor.renew(versionOf(live.log))
       what = 'onActivate'
       await live.runHook({ name: 'onActivate', argument: true }, { goesOn: () => delegate.live === live })

@@ -1,15 +1,16 @@
 // What the calls of one actor are doing, for diagnostics. It is computed on request, so calls pay nothing for it.
 
-import type { ActorKey, PeerId } from '../../../mesh/ids.ts'
+import { type ActorKey, actorOfCaller, type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
+import { isComputation, type Lock, type PendingCall, type PendingCalls } from './pending-calls.ts'
 
 export interface Activity {
   /** Calls that have not begun. */
   readonly waiting: number
-  /** How long the first of them has been waiting, in milliseconds. */
+  /** How long the oldest waiting call has waited, in milliseconds. */
   readonly waitingMs: number
-  /** Calls that have run, and are answered once enough replicas have what they depend on. */
+  /** Calls that have run, and whose answers wait until enough replicas have the records. */
   readonly saving: number
-  /** How long ago the first of them arrived. */
+  /** How many milliseconds ago the oldest saving call arrived. */
   readonly savingMs: number
   /** Calls whose method has not returned. */
   readonly running: readonly Running[]
@@ -22,26 +23,19 @@ export interface Running {
   readonly forMs: number
   /** The actor whose answer the method waits for, if it waits for nothing else. */
   readonly awaits?: ActorKey
-  /** It does not hang: its thread is busy, or it has lately made a checkpoint or waited for a computation. */
+  /** The method does not hang: its thread is busy, or it has lately taken a checkpoint or waited for a computation. */
   readonly isComputing?: true
-  /** How many checkpoints its call has made, and how many milliseconds ago the last one. */
+  /** How many checkpoints the call has taken, and how many milliseconds ago it took the last. */
   readonly checkpoints?: { readonly count: number; readonly agoMs: number }
-  /** Set if it is no method, but the lock of a transaction. */
+  /** Set if this entry is no method, but the lock of a transaction. */
   readonly lock?: Lock
-}
-
-export interface Lock {
-  /** `<type>/<name>.<method>` of the transaction. Missing for a function of the app. */
-  readonly root?: string
-  /** Set once the actor is prepared: the actor for whose decision it waits. */
-  readonly primary?: ActorKey
 }
 
 /** A running call, as shown when one actor is inspected. */
 export interface RunDetails extends Running {
-  /** The actor or the peer that called it. */
+  /** The actor or the peer that made the call. */
   readonly by: ActorKey | PeerId
-  /** The actors from which it waits for an answer. */
+  /** The actors from which the method awaits an answer. */
   readonly waitsFor: readonly ActorKey[]
 }
 
@@ -49,24 +43,54 @@ export interface RunDetails extends Running {
 export interface ActivityDetails extends Activity {
   /** The longest first. */
   readonly running: readonly RunDetails[]
-  /** Why it is not ready; empty if nothing is wrong. */
+  /** Why the actor has no usable object; empty if nothing is wrong. */
   readonly problem: string
-  /** Records that too few replicas have. */
+  /** The number of records that too few replicas have. */
   readonly unsaved: number
 }
 
 export const IDLE: Activity = { waiting: 0, waitingMs: 0, saving: 0, savingMs: 0, running: [] }
 
-/** The waiting calls of an actor, in any order. */
-export function waitingOf(
-  calls: Iterable<{ readonly arrivedAt: number }>,
-  now: number,
-): Pick<Activity, 'waiting' | 'waitingMs'> {
-  let waiting = 0
-  let first = now
-  for (const { arrivedAt } of calls) {
-    waiting++
-    first = Math.min(first, arrivedAt)
+/** Undefined while the actor has no calls. */
+export function activityOf(pending: PendingCalls): Activity | undefined {
+  if (pending.size === 0) return undefined
+  const now = pending.clock.now()
+  const running = pending.running().map((call): Running => {
+    const { frame, runsSince, waits, lock } = call
+    const run = { method: frame.method, forMs: now - runsSince }
+    const awaits = waits?.calls?.[0]?.actor
+    return lock ? { ...run, lock } : { ...run, ...(awaits && { awaits }), ...progressOf(pending, call, now) }
+  })
+  const returned = pending.all().filter(({ runsSince, waits }) => runsSince === undefined && waits)
+  const { waiting: saving, waitingMs: savingMs } = waitingOf(returned, now)
+  const activity = { ...waitingOf(pending.waiting, now), saving, savingMs, running }
+  return pending.owner.hasObject ? activity : { ...activity, isStarting: true }
+}
+
+/** The running calls, the longest first. */
+export function runsOf(pending: PendingCalls): readonly RunDetails[] {
+  const now = pending.clock.now()
+  const runs = pending.running().map((call): RunDetails => {
+    const { frame, runsSince, waits, lock } = call
+    const caller = actorOfCaller(frame.id.caller)?.actor ?? peerOfBoot(frame.id.caller as BootId)
+    const run = { method: frame.method, forMs: now - runsSince, by: frame.chain.at(-1) ?? caller }
+    if (!lock) return { ...run, waitsFor: waits?.actors ?? [], ...progressOf(pending, call, now) }
+    return { ...run, by: lock.root ? run.by : caller, waitsFor: lock.primary ? [lock.primary] : [], lock }
+  })
+  return runs.sort((a, b) => b.forMs - a.forMs)
+}
+
+function progressOf({ owner }: PendingCalls, call: PendingCall, now: number): Partial<Running> {
+  const { checkpoints: count, checkpointedAt = now } = call
+  // Ask whether the thread is busy right now, because a method in a thread may also hang in an `await`.
+  const isComputing = isComputation({ ...call, isInThread: owner.isComputing === true }, now)
+  return {
+    ...(isComputing && { isComputing }),
+    ...(count !== undefined && { checkpoints: { count, agoMs: now - checkpointedAt } }),
   }
-  return { waiting, waitingMs: now - first }
+}
+
+function waitingOf(calls: Iterable<PendingCall>, now: number): Pick<Activity, 'waiting' | 'waitingMs'> {
+  const arrivals = Array.from(calls, ({ arrivedAt }) => arrivedAt)
+  return { waiting: arrivals.length, waitingMs: now - arrivals.reduce((a, b) => Math.min(a, b), now) }
 }

@@ -61,7 +61,7 @@ export interface CompanionType<Made extends Companion = Companion> {
 export interface Companion extends TaskCompanion {
   /** Work outside of turns that a move would interrupt, such as the attempts of steps. A peer that leaves waits for it. */
   readonly running?: readonly object[]
-  /** About the memory that the companion takes. */
+  /** An estimate of the companion's memory, in bytes. */
   readonly bytes?: number
   /** True if stored work waits for a change of the state. A change by `onDeactivate` then wakes the actor again. */
   readonly awaitsChange?: boolean
@@ -69,7 +69,7 @@ export interface Companion extends TaskCompanion {
   beforeTurn?(): Promise<void> | undefined
   /** A record has changed what a read can see. */
   stateChanged?(): void
-  /** Memory is short, and the actor cannot leave it. */
+  /** Memory is short, and the actor cannot be passivated: drop what can be made again. */
   shed?(): void
   /** The object is about to move or restart. Resolves when `running` is empty, or has had enough time. */
   finish?(): Promise<void>
@@ -78,7 +78,7 @@ export interface Companion extends TaskCompanion {
 /** What a companion can do with its live actor. */
 export interface CompanionParts extends LiveActorInit {
   readonly taskQueue: TaskQueueRunner
-  /** True if the companion is made together with the object, so all that the log has is from earlier objects. */
+  /** True if the companion is made together with the object. Then all records of the log are from earlier objects. */
   readonly cameWithObject: boolean
   /**
    * Runs the work between two calls, never at once. If it rejects, the actor starts again from its log. The work also runs if
@@ -97,6 +97,6 @@ export interface CompanionParts extends LiveActorInit {
    */
   readonly read: (work: (overtakes: boolean) => Promise<void>) => Promise<void>
   readonly mayRead: () => boolean
-  /** Call it if a method has thrown [failure-discards-object]. */
+  /** Call this if a method has thrown, so that an object with half changed fields is replaced [failure-discards-object]. */
   readonly spoil: () => void
 }

@@ -3,7 +3,6 @@
 //
 // - [admin-call-is-a-record] An admin call is one record, with its entry in the table of calls. It stays in the mailbox, and is
 //   answered from that table once all that follows from the record is done. So it takes effect once, under any owner.
-// - [audit-before-record] A deletion or a kill is reported first, so that no crash of its owner or its caller hides it.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
@@ -14,21 +13,20 @@ import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { BadInputError, MeshError } from '../../api/errors.ts'
 import { noSuchActor, wasStopped } from '../call/call-errors.ts'
 import type { Stored } from '../execute/migration.ts'
-import { type Answer, refusal } from '../messages/frames.ts'
-import { DELETE, IMPORT, RESTART } from '../type/reserved.ts'
-import type { TypeInfo } from '../type/type-info.ts'
-import type { ActivationLog } from './activation-log.ts'
+import { type Answer, type CallFrame, type Reply, refusal } from '../messages/frames.ts'
+import { DELETE, IMPORT, RESTART, RESTORE } from '../type/reserved.ts'
+import type { ActivationParts } from './activation-log.ts'
 import { rememberedAnswer } from './answered-calls.ts'
 import { claimsFor, takeClaims } from './guarded-changes.ts'
 import { afterFailure, forgiven } from './health.ts'
-import type { PendingCall, PendingCalls } from './pending-calls.ts'
+import type { Phase } from './life.ts'
+import type { PendingCall } from './pending-calls.ts'
 import { quarantinedError, workOf } from './poison-checks.ts'
-import type { HostServices } from './services.ts'
-import { lineOfRestore } from './step-keys.ts'
+import { keyOfRestore } from './reruns.ts'
 import {
+  deletionOf,
   EXISTS,
   encodeWithin,
-  endOf,
   endTrial,
   optionsOfAdminCall,
   type Replacement,
@@ -37,21 +35,57 @@ import {
   tasksOfRestore,
 } from './system-calls.ts'
 
-interface Parts {
-  readonly info: TypeInfo
-  readonly services: HostServices
-  readonly log: ActivationLog
-  readonly pending: PendingCalls
+/** An admin call keeps its place in the mailbox for this long. Then it overtakes the other calls, if the actor is stuck. */
+const OVERTAKE_MS = 1000
+
+type Parts = ActivationParts
+
+/** The activation that has received an admin call. */
+interface Administered extends Pick<Parts, 'log' | 'pending'> {
+  readonly phase: Phase
+  readonly live: { readonly mayHang: boolean; readonly isSpoiled: boolean } | undefined
+  readonly receiver: { receive(frame: CallFrame, reply: Reply): void } | undefined
+  administer(call: PendingCall, event?: 'kill'): void
 }
 
-/** Takes the admin call one step further: writes its record, or answers it. */
-export async function carryOut(
+/** Queues the call. A forced call kills the object at once. */
+export function receiveAdminCall(actor: Administered, frame: CallFrame, reply: Reply): void {
+  const { pending, log, receiver } = actor
+  const isForced = optionsOfAdminCall(frame).force && rememberedAnswer(log.now, frame) === undefined
+  if (receiver !== undefined && !isForced) receiver.receive(frame, reply)
+  else {
+    const call = pending.insert(frame, reply)
+    pending.queue(call)
+    if (isForced) return actor.administer(call, 'kill')
+    if (pending.queued === 1 || cannotStart(actor)) return actor.administer(call)
+  }
+  overtakeIfStuck(actor, frame)
+}
+
+function overtakeIfStuck(actor: Administered, frame: CallFrame): void {
+  const { pending, log } = actor
+  pending.clock.setTimer(OVERTAKE_MS, () => {
+    const [call, { live }] = [pending.find(frame.id), actor]
+    if (call?.isQueued !== true || pending.clock.now() > call.deadline) return
+    const isRestore = frame.method === RESTORE
+    if (live === undefined && (isRestore ? log.isLoaded : cannotStart(actor))) actor.administer(call)
+    else if (isRestore ? live?.mayHang : live?.isSpoiled) actor.administer(call, 'kill')
+    else overtakeIfStuck(actor, frame)
+  })
+}
+
+/** A slow load or start is no reason to overtake: a call that came before a deletion would create the actor anew. */
+const cannotStart = ({ log, pending, phase }: Administered): boolean =>
+  log.isLoaded && pending.problem !== '' && phase !== 'resolving' && phase !== 'ending'
+
+/** Takes the admin call one step further: writes its record, or answers it if the log has that record already. */
+export async function runAdminCall(
   call: PendingCall | undefined,
   parts: Parts,
   signal: AbortSignal,
 ): Promise<undefined> {
   const { log, pending, services } = parts
-  // A killed object may have deleted its actor, or prepared a transaction. That comes first.
+  // A killed object may have deleted its actor, or prepared a transaction. life.ts has to finish that first.
   if (call === undefined || isEnding(log.now) || log.now?.taskQueue.prepared || !pending.mayRun(call)) return
   let answer: Answer | undefined = rememberedAnswer(log.now, call.frame)?.answer
   if (answer === undefined)
@@ -76,28 +110,26 @@ async function record(call: PendingCall, parts: Parts, signal: AbortSignal): Pro
   if (quota.isSuperseded) throw quota.error() // [superseded-mesh-takes-no-writes]
   if (isTaken(now) && (method === DELETE || (method === RESTART && force && living !== undefined))) {
     const action = method === RESTART ? 'kill' : keepName ? 'stop' : 'delete'
-    await parts.services.reports.audit(action, call.frame) // [audit-before-record]
+    await parts.services.reports.audit(action, call.frame) // Before the record, so that no crash can hide the action.
     signal.throwIfAborted()
-    if (!call.isQueued) return // It was cancelled.
+    if (!call.isQueued) return // The call was cancelled meanwhile.
   }
   if (method === DELETE) {
     // If the actor was deleted while this call waited, the call succeeds too.
     const isMeant = living !== undefined || now?.absence === 'stopped' || call.arrivedAt <= log.endedAt
     if (!isMeant) throw noSuchActor(actor)
-    return commit(call, now!, endOf(now!, keepName))
-  }
-  if (living === undefined && method === RESTART) {
-    if (now?.absence !== 'stopped') throw noSuchActor(actor)
-    throw new BadInputError(wasStopped(actor).message)
+    return commit(call, log.existing, deletionOf(log.existing, keepName))
   }
   if (method !== RESTART) return restore(call, parts, signal)
-  const { health } = living!.taskQueue
+  if (living === undefined)
+    throw now?.absence === 'stopped' ? new BadInputError(wasStopped(actor).message) : noSuchActor(actor)
+  const { health } = living.taskQueue
   const isKill = force && health.haltedBy === ''
   const killed = { ...health, kills: health.kills + 1 }
-  commit(call, living!, [['health', isKill ? afterFailure(killed, actor, info, '') : forgiven(health)]])
+  commit(call, living, [['health', isKill ? afterFailure(killed, actor, info, '') : forgiven(health)]])
 }
 
-/** A restore runs `migrate`, the constructor and the guards on the state that it brings, so it can be poison. */
+/** A restore runs `migrate`, the constructor and the guards on the state that it brings, so it may need a poison check. */
 async function restore(call: PendingCall, parts: Parts, signal: AbortSignal): Promise<void> {
   const [{ poisonChecks }, { entry }, { frame }] = [parts.services, parts.log, call]
   if (!frame.lost && poisonChecks.lostWith(entry, () => workOf(frame)) === 0)
@@ -115,11 +147,11 @@ async function restoreNow(call: PendingCall, parts: Parts, signal: AbortSignal):
   const { mayReplace } = replacement
   if (mayReplace === false && isTaken(log.now))
     throw new MeshError(EXISTS, `${entry.key} exists already`, { executed: 'no' })
-  // An actor keeps its own arguments, unless they are for another version of its constructor.
+  // An actor keeps its constructor's arguments, unless those are for another version of the class, or this is an import.
   const keepsInit = log.living?.version === parts.info.version && call.frame.method !== IMPORT
   const stored = keepsInit ? { ...replacement.stored, init: log.living.init } : replacement.stored
   const patches = encodeWithin(services, replacing(stored.state))
-  // First, so that no older class becomes the owner of this state [owner-can-read-state].
+  // Announce the version before the record, so that no host with an older class gets this state [owner-can-read-state].
   await services.reports.announce(entry, stored.version, signal)
   const isWanted = (): boolean => !signal.aborted && call.isQueued && services.clock.now() < call.deadline
   const claimant = { isWanted, isPatient: false, partners: replacement.partners }
@@ -134,22 +166,18 @@ async function restoreNow(call: PendingCall, parts: Parts, signal: AbortSignal):
       await log.written() // [tombstone-before-next-life]
     }
     signal.throwIfAborted()
-    if (call.isQueued) replace(call, parts, { ...replacement, stored }, patches) // Otherwise it was cancelled.
+    if (call.isQueued) replace(call, parts, { ...replacement, stored }, patches) // Unless cancelled.
   } finally {
     endClaim?.(log.now)
   }
 }
 
-function replace(
-  call: PendingCall,
-  { log, services }: Parts,
-  replacement: Replacement,
-  patches: Uint8Array,
-): void {
+function replace(call: PendingCall, parts: Parts, replacement: Replacement, patches: Uint8Array): void {
+  const { log, services } = parts
   const { entry } = log
   const { stored, label } = replacement
   const target = log.living ?? log.begin(log.fresh(log.nextEntry(), stored, patches.length))
-  // Only a snapshot has a version, fields and arguments. It is written together with the call, as one record.
+  // Only a snapshot can store a new version, fields or arguments. `migrate` makes one, which shares a record with the call.
   const shapeOf = ({ version, fields, init }: Stored) => [version, fields, init]
   if (!isDeepStrictEqual(shapeOf(stored), shapeOf(target))) {
     services.ranges?.replaced(entry.key)
@@ -160,28 +188,22 @@ function replace(
     ...tasksOfRestore(target.taskQueue, replacement),
     ['health', forgiven(target.taskQueue.health)] as const,
   ]
-  const line = lineOfRestore(target, services)
-  commit(call, target, changes, label, target.state === stored.state ? undefined : patches, line)
+  const keyEntry = keyOfRestore(target, services)
+  commit(call, target, changes, label, target.state === stored.state ? undefined : patches, keyEntry)
   void services.reports.fit(entry)
   services.observers.tell(entry.key, 'hostingChanged') // The restore may have created the actor.
   services.observers.tell(entry.key, 'invalidated')
 }
 
-/** [admin-call-is-a-record] */
+/** Writes the change and the call's result, the record's number, as one record [admin-call-is-a-record]. */
 function commit(
   { frame }: PendingCall,
   log: ActorLog,
   changes: readonly TaskQueueChange[],
   label = `${frame.method} `,
   patches?: Uint8Array,
-  line?: SettledKey,
+  keyEntry?: SettledKey,
 ): void {
-  log.commit(
-    patches,
-    { ...frame.id, lowWaterMarks: frame.lowWaterMarks, result: encode(log.sequence + 1) },
-    changes,
-    false,
-    label,
-    line,
-  )
+  const settled = { ...frame.id, lowWaterMarks: frame.lowWaterMarks, result: encode(log.sequence + 1) }
+  log.commit(patches, settled, changes, false, label, keyEntry)
 }

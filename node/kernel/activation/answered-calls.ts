@@ -1,5 +1,9 @@
-// The calls that an actor has answered, with their answers, so that a retry gets the same answer: calls that the state
-// contains [exactly-once-in-state], and calls that changed nothing and left no record [cache-unwritten-answers].
+// Remembers the answers of an actor, so that a retry gets the same answer and does not run. The answer of a call that has changed
+// the state is in that call's record [exactly-once-in-state].
+//
+// - [cache-unwritten-answers] An error, or a result without a change, is remembered until the caller has it. So a duplicate
+//   of the call cannot run after its caller had an answer. Only a passivated actor has these answers in a record. At a new
+//   owner the call may run again, on a state that it did not change.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { type CallId, CallTable, LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
@@ -8,11 +12,10 @@ import { isErased } from '../../../checkpoint/records/erased.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { CallerId } from '../../../mesh/ids.ts'
 import { CallExpiredError } from '../../api/errors.ts'
-import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
-import { attemptOf, errorAnswer } from '../messages/frames.ts'
+import { type Answer, attemptOf, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
 import { errorIdOf, isSend } from './callers.ts'
 import type { ActorParts } from './live-actor-init.ts'
-import { OPEN, type OutputGate } from './output-gate.ts'
+import type { OutputGate } from './output-gate.ts'
 
 /** Once `unrecorded` has this many callers, the answers for ended callers are removed. */
 const MIN_CALLERS_TO_SWEEP = 64
@@ -29,7 +32,7 @@ export class AnsweredCalls {
     this.#gate = gate
   }
 
-  /** Removes answers that the caller has received. */
+  /** Raises the caller's low-water marks, which drops the answers that the caller has received. */
   raise({ id, lowWaterMarks }: CallFrame): void {
     this.#log.calls.raise(id.caller, lowWaterMarks)
     this.#log.unrecorded?.raiseKnown(id.caller, lowWaterMarks)
@@ -40,22 +43,23 @@ export class AnsweredCalls {
   }
 
   /**
-   * False for a send that must not begin yet [send-names-predecessor], or whose sender has ended while it waited
-   * [ended-caller-is-final].
+   * False for a send whose predecessor has not taken effect [send-names-predecessor], or whose sender has ended while the send
+   * waited [ended-caller-is-final].
    */
   isInTurn({ id, after }: CallFrame): boolean {
     if (after === undefined) return true
     return this.#log.calls.lookup({ ...id, n: after }).kind !== 'new' && !this.#isGone(id.caller)
   }
 
-  /** False if the call is new. */
+  /** Gives a retry the first answer, once that may leave. False if the call is new. */
   answer(frame: CallFrame, reply: Reply): boolean {
     const known = rememberedAnswer(this.#log, frame)
     if (known === undefined) return false
     const { answer, sequence } = known
     // Under a relaxed policy the first answer did not wait for the record, so the retry does not either.
     const isEarly = answer.kind === 'result' && this.#gate.relaxed(frame) !== undefined
-    this.#gate.answer(answer, sequence === undefined || isEarly ? OPEN : this.#gate.written(sequence), reply)
+    if (sequence === undefined || isEarly) reply(answer)
+    else this.#gate.written(sequence)(() => reply(answer))
     return true
   }
 
@@ -65,7 +69,7 @@ export class AnsweredCalls {
     const { unrecorded } = this.#log
     const own = answer.kind === 'result' ? { ...answer, result: kept(answer.result) } : answer
     const { caller, n, path } = attemptOf(frame)
-    const result = payloadOf(own) < LARGE_PAYLOAD_BYTES ? () => encode(own) : encode(own) // So the table can weigh it.
+    const result = payloadOf(own) < LARGE_PAYLOAD_BYTES ? () => encode(own) : encode(own) // Encode large ones now, to be weighed.
     unrecorded.settle({ caller, n, path, lowWaterMarks: frame.lowWaterMarks, result }, base)
     if (unrecorded.callers < this.#sweepAt) return
     unrecorded.forget(this.#isGone)
@@ -73,7 +77,7 @@ export class AnsweredCalls {
   }
 }
 
-/** About the bytes of an answer. */
+/** An estimate of the answer's size, in bytes. */
 export function payloadOf(answer: Answer): number {
   if (answer.kind === 'error') return encode(answer.error).length
   return answer.kind === 'result' ? answer.result.length : 0
@@ -89,7 +93,7 @@ export interface Remembered {
   readonly sequence?: number
 }
 
-/** Undefined if the call is new. */
+/** The answer that the log has for the call's ID, with or without a record. Undefined if the call is new. */
 export function rememberedAnswer(log: ActorLog | undefined, frame: CallFrame): Remembered | undefined {
   if (log === undefined) return undefined
   const unrecorded = log.unrecorded?.lookup(attemptOf(frame))
@@ -106,20 +110,20 @@ export function rememberedAnswer(log: ActorLog | undefined, frame: CallFrame): R
   return { answer: errorAnswer(new CallExpiredError(message, { executed: 'unknown' })) }
 }
 
-/** The error with which a nested call has ended [step-calls-finish], [earlier-tries-are-stored]. */
+/** The recorded error of a nested call that has run before [step-calls-finish], [earlier-tries-are-stored]. */
 export function storedError(log: ActorLog | undefined, frame: CallFrame): Answer | undefined {
   const threw = log?.calls.lookup(errorIdOf(frame.id))
   return threw?.kind === 'settled' ? answerIn(threw.result, frame) : undefined
 }
 
-/** What a repeat gets in place of an erased result. A send, of an actor or of the app, has no result to lose. */
+/** The error that a repeat gets if an erasure has removed its result. Undefined for a send, whose result nobody reads. */
 export function ifErased(result: Uint8Array, { actor, id, dropsResult }: CallFrame): Answer | undefined {
   if (!isErased(result) || isSend(id) || dropsResult) return undefined
   const message = `${actor} has answered this call, and was deleted. The answer is erased, and the call does not run again`
   return errorAnswer(new CallExpiredError(message, { executed: 'unknown' }))
 }
 
-/** Decodes an answer, which may come from another peer's disk. */
+/** Decodes a stored answer. The bytes may come from another peer's disk, so unreadable ones become an error for the caller. */
 export function answerIn(bytes: Uint8Array, { id, actor }: CallFrame): Answer {
   try {
     return decode(bytes) as Answer

@@ -1,7 +1,5 @@
 // Load shedding: a host refuses new calls that would wait too long (call/window.ts), or fill its memory.
 //
-// - [shed-only-app-calls] Only calls from apps are refused for waiting. Refusing those of a method would waste the work
-//   that it has done.
 // - [bounded-backlog] The unanswered calls of all actors have a limit in bytes. An actor without calls still gets one,
 //   so that actors that hang cannot shut out the others. For large calls, that exception has a limit, too. A call counts with
 //   all that it holds: its arguments, an answer that waits for a quorum, and the changes under a transaction's lock.
@@ -10,19 +8,20 @@
 
 import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import { OverloadedError } from '../../api/errors.ts'
-import { type RuntimeLimits, weightOfCall } from '../../limits/runtime-limits.ts'
+import { weightOfCall } from '../../limits/runtime-limits.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Patience } from '../call/window.ts'
 import { type Answer, type CallFrame, refusal } from '../messages/frames.ts'
 
 /** With fewer unanswered calls, a long wait means a slow method, and no overload. */
 const FEW_CALLS = 500
-/** The share beyond the limit for the large calls of actors that have no other. */
+/** By this share, actors without another call may exceed the limit with a large call. */
 const RESERVE = 0.25
 
 let overloaded: Answer | undefined
-/** The same for all calls, because making an error costs more than most calls do. */
+/** One answer for all refused calls, because making an error costs more than most calls do. */
 export function overloadedAnswer(): Answer {
   overloaded ??= refusal(
     new OverloadedError(
@@ -32,7 +31,7 @@ export function overloadedAnswer(): Answer {
   return overloaded
 }
 
-/** [large-answers-are-bounded] */
+/** The refusal of a method with large results [large-answers-are-bounded]. */
 export const tooManyAnswers = ({ actor, method }: CallFrame): Answer =>
   refusal(
     new OverloadedError(
@@ -50,32 +49,27 @@ export class Backlog {
   #calls = 0
   #bytes = 0
 
-  constructor(
-    clock: Clock,
-    turns: { readonly waitedMs: number },
-    limits: Pick<RuntimeLimits, 'pendingBytes'>,
-  ) {
+  constructor(clock: Clock, turns: { readonly waitedMs: number }, limits: { readonly pendingBytes: number }) {
     this.#clock = clock
     this.#turns = turns
-    this.#mostBytes = 2 * limits.pendingBytes // so one caller alone cannot fill it
+    this.#mostBytes = 2 * limits.pendingBytes // Twice a caller's limit, so that one caller alone cannot fill it.
   }
 
-  /** [bounded-backlog] */
   get isFull(): boolean {
     return this.#bytes >= this.#mostBytes
   }
 
-  /** [bounded-backlog], for the only call of its actor. */
+  /** Like {@link isFull}, for a call of this size to an actor that has no other call [bounded-backlog]. */
   isFullFor(bytes: number): boolean {
     return bytes >= LARGE_PAYLOAD_BYTES && this.#bytes >= this.#mostBytes * (1 + RESERVE)
   }
 
-  /** Counts further bytes for a call, or fewer. */
+  /** Adds bytes that a call holds besides its arguments. Negative when the call ends. */
   grow(bytes: number): void {
     this.#bytes += bytes
   }
 
-  /** The actors with unanswered calls. They are usually few of those that are awake. */
+  /** The actors with unanswered calls, which are usually few of the awake actors. */
   get actors(): Iterable<ActorKey> {
     return this.#callsByActor.keys()
   }
@@ -87,7 +81,8 @@ export class Backlog {
   }
 
   remove({ actor, args }: CallFrame): void {
-    const left = this.#callsByActor.get(actor)! - 1
+    const left = (this.#callsByActor.get(actor) ?? 0) - 1
+    invariant(left >= 0, '[bounded-backlog]: a call leaves the backlog only once')
     if (left === 0) this.#callsByActor.delete(actor)
     else this.#callsByActor.set(actor, left)
     this.#calls--
@@ -95,11 +90,12 @@ export class Backlog {
   }
 
   /**
-   * Whether the call would wait too long: for a turn, or behind the calls that its caller has in the mailbox since
-   * `queuedAt`. Those of other callers hardly delay it [callers-take-turns].
+   * Whether the call would wait too long: for a slice of the event loop, or behind its caller's calls, of which the oldest was
+   * queued at `queuedAt`. The calls of other callers hardly delay it [callers-take-turns].
    */
   isBehind({ chain, system, leftMs }: CallFrame, queuedAt: number | undefined, mailbox: Patience): boolean {
-    if (this.#calls < FEW_CALLS || chain.length > 0 || system === true) return false // [shed-only-app-calls]
+    // Only calls of the app are shed. Refusing a nested call would waste the work that its method has done.
+    if (this.#calls < FEW_CALLS || chain.length > 0 || system === true) return false
     const now = this.#clock.now()
     if (queuedAt !== undefined && mailbox.isOver(now - queuedAt, leftMs, now)) return true
     return this.#forTurns.isOver(this.#turns.waitedMs, leftMs, now)

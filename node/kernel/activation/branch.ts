@@ -13,6 +13,7 @@
 import { encode } from '../../../checkpoint/records/codec.ts'
 import type { PreparedEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import { BadInputError, StateError, TransactionLimitError } from '../../api/errors.ts'
 import { Backoff } from '../../ports/timing.ts'
@@ -35,7 +36,6 @@ import {
   YES,
 } from '../messages/transaction-frames.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
-import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { CONFLICT, type Failure, fatal, TransactionCalls } from '../transaction/calls.ts'
 import { OF_APP } from '../transaction/coordinator.ts'
 import {
@@ -52,25 +52,22 @@ import { mayCreate } from './absent.ts'
 import type { Execution, Later } from './execution.ts'
 import { takeClaims } from './guarded-changes.ts'
 import type { EndClaim } from './guards.ts'
-import type { LiveActorInit } from './live-actor-init.ts'
-import type { OutputGate } from './output-gate.ts'
-import type { PendingCall } from './pending-calls.ts'
-import { endOf, optionsOfAdminCall } from './system-calls.ts'
+import type { HookParts } from './hooks.ts'
+import { attemptIn, type PendingCall } from './pending-calls.ts'
+import { deletionOf, optionsOfAdminCall } from './system-calls.ts'
 import { Tentative } from './tentative.ts'
 
-/** Most branches are over before they first ask their coordinator. */
+/** The pauses between a branch's questions whether its attempt still runs. Most branches end before the first question. */
 const ASK_FIRST_MS = 100
 const ASK_MOST_MS = 500
-/** A claim waits for a rival between one and four times this long. Two transactions can each have a value that the other wants. */
+/** A claim waits one to four times this long for a rival, because two transactions can each hold a value that the other wants. */
 const RIVAL_MS = 100
 
-export interface BranchParts extends LiveActorInit {
+export interface BranchParts extends HookParts {
   readonly execution: Execution
-  readonly taskQueue: TaskQueueRunner
-  readonly gate: OutputGate
   /** Runs a call that has its turn, unless it was answered before or is quarantined. */
   readonly run: (call: PendingCall) => Later
-  /** Calls that were held may have their turns. */
+  /** Lets the live actor run the calls that a transaction has held back. */
   readonly pump: () => void
   /** False once the object has begun to stop. */
   readonly isActive: () => boolean
@@ -85,17 +82,17 @@ export class Branch {
   readonly #parts: BranchParts
   readonly #token: string
   readonly #found: Participant['found']
-  /** Stands for the branch among the actor's calls, so that moves and `mesh explain` see it. */
+  /** The placeholder for the branch among the actor's pending calls, so that moves and `mesh explain` see the lock. */
   readonly #turn: PendingCall
   readonly #unlock: () => void
   #phase: 'open' | 'voting' | 'prepared' | 'ended' = 'open'
   /** The one call that may change the actor now. */
   #writer: PendingCall | undefined
-  /** The changes of the task queue that its method has made so far. */
+  /** The changes of the task queue that `#writer` has made so far. */
   #writerTasks: TaskQueueDraft | undefined
   /** All methods that have run here, or still do. */
   readonly #runs = new Map<PendingCall, TransactionCalls>()
-  /** For copies of a call that the network delivers late. */
+  /** The answers so far, for duplicates of a call that the network delivers late. */
   readonly #answers = new Map<string, Answer>()
   /** The number of calls that were taken from the mailbox, and are not over. */
   #busy = 0
@@ -103,10 +100,10 @@ export class Branch {
   #endClaim: EndClaim | undefined
   #timer: { cancel(): void } | undefined
   #stopWaiting: (() => void) | undefined
-  /** Settles `isAborted` of the prepared moves. */
+  /** Tells `Ranges.prepared` whether the prepared change was aborted. */
   #tellAborted: ((isAborted: boolean) => void) | undefined
 
-  /** `frame`: its first call. `waits`: those of the coordinator, if this actor is the root. */
+  /** `frame`: the attempt's first call at this actor. `waits`: those of the coordinator, if this actor is the root. */
   constructor(parts: BranchParts, attempt: Attempt, frame: CallFrame, waits?: Waits) {
     const { entry, log, pending, services, execution } = parts
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -129,7 +126,7 @@ export class Branch {
     })
     this.#turn.lock = attempt.root ? { root: `${root}.${attempt.method}` } : {}
     this.#turn.waits = waits ?? services.waits(entry.key)
-    // A deadlock with plain calls leads through this lock to the coordinator.
+    // Show the lock as waiting for the coordinator, so that a deadlock with plain calls can be detected.
     const awaited = { actor: entry.key, at: by, id, token: this.name }
     if (waits === undefined) this.#stopWaiting = this.#turn.waits.add({ to: root, awaited }, false)
     this.ended = execution.occupy(this.#turn, promise)
@@ -139,7 +136,7 @@ export class Branch {
   get isOver(): boolean {
     return this.#phase === 'ended'
   }
-  /** [reads-wait-for-outcome] */
+  /** True from the vote to the outcome. Plain reads wait meanwhile [reads-wait-for-outcome]. */
   get isVoting(): boolean {
     return this.#phase === 'voting' || this.#phase === 'prepared'
   }
@@ -148,13 +145,13 @@ export class Branch {
     return transaction?.n === this.attempt.n && transaction.by === this.attempt.by
   }
 
-  /** The actor as a participant, with that many writes. */
+  /** This actor as a participant, for the coordinator. */
   participant(writes: number): Participant {
     const [actor, { changesKeys }] = [this.#parts.entry.key, this.changes]
     return { actor, found: this.#found, token: this.#token, writes, ...(changesKeys && { changesKeys }) }
   }
 
-  /** [vote-proves-lock] */
+  /** Whether the coordinator means this very branch, and knows of all its writes [vote-proves-lock]. */
   fits({ token, writes }: Pick<Participant, 'token' | 'writes'>): boolean {
     return !this.isOver && token === this.#token && writes === this.changes.writes
   }
@@ -171,9 +168,9 @@ export class Branch {
     })
   }
 
-  /** [wound-wait]. An equal age is that of a later attempt. */
-  #yieldsTo({ frame }: PendingCall): boolean {
-    return compareAges(frame.transaction!, this.attempt) <= 0
+  /** Whether the call's transaction is older, and may abort this one [wound-wait]. An equal age means a later attempt. */
+  #yieldsTo(call: PendingCall): boolean {
+    return compareAges(attemptIn(call), this.attempt) <= 0
   }
 
   #askCoordinator(wound: boolean): void {
@@ -182,12 +179,12 @@ export class Branch {
     })
   }
 
-  /** [open-branch-may-end] */
+  /** Safe at any time, because the attempt then fails its vote [open-branch-may-end]. */
   abortUnlessPrepared(): void {
     if (this.#phase !== 'prepared') this.abort() // [prepared-never-expires]
   }
 
-  /** A call of some transaction has come into the mailbox. */
+  /** Call this when a call of any transaction has been queued. A call of an older transaction wounds this attempt. */
   arrived(call: PendingCall): void {
     if (this.has(call.frame)) this.#pump()
     else if (this.#phase === 'open' && this.#yieldsTo(call)) this.#askCoordinator(true)
@@ -203,7 +200,7 @@ export class Branch {
     else void this.within(call, () => services.turns.take(() => run(call)))
   }
 
-  /** Does the work of a call, or of the root. Meanwhile, no other write of the attempt begins. */
+  /** Runs `work` for a nested call or for the root. If the call writes, no other write of the attempt begins meanwhile. */
   async within(call: PendingCall, work: () => unknown): Promise<void> {
     if (!this.#isRead(call.frame)) this.#writer = call
     this.#busy++
@@ -226,7 +223,7 @@ export class Branch {
       this.take(call)
       this.#pump()
     }
-    // A stand-in is no lock. The vote finds out whether the actor is still absent.
+    // A stand-in cannot keep the actor from being created, so free it. The vote checks that the actor is still absent.
     else if (this.#found === 'absent' && this.#busy === 0) this.abort()
   }
 
@@ -240,19 +237,21 @@ export class Branch {
     const { frame } = call
     const calls = new TransactionCalls({
       steps: services.coordinator.steps,
-      attempt: frame.transaction!,
+      attempt: attemptIn(call),
       chain: [...frame.chain, entry.key],
       seed: () => seedOf(frame),
       waits: services.waits(entry.key),
     })
     call.cancellation.listen(() => calls.fail(CONFLICT))
     const outcome = await this.perform(call, calls, call.arrivedAt + frame.leftMs * NESTED_SHARE)
-    const answer = outcome ? answerOf(outcome, calls) : failed(calls.failure!, calls)
+    const answer = outcome
+      ? answerOf(outcome, calls)
+      : failed(must(calls.failure, 'the failure of an attempt'), calls)
     this.#answers.set(call.name, answer)
     pending.answer(call, answer)
   }
 
-  /** Runs the call on the tentative state, and adds its change to that. Resolves with undefined if the attempt has failed. */
+  /** Runs the call on the tentative state, and adds the call's change to `changes`. Undefined if the attempt has failed. */
   async perform(call: PendingCall, calls: TransactionCalls, deadline: number): Promise<Outcome | undefined> {
     const { entry, log, taskQueue, execution, pending, services } = this.#parts
     const { changes } = this
@@ -290,7 +289,7 @@ export class Branch {
     return calls.failure ? undefined : outcome
   }
 
-  /** The outcome of a system call. Undefined for a method that may run; throws for one that may not. */
+  /** The outcome of a system call, which needs no method. Undefined if the call's method may run; throws if it may not. */
   #withoutMethod(
     frame: CallFrame,
     calls: TransactionCalls,
@@ -299,22 +298,18 @@ export class Branch {
     const { entry, info } = this.#parts
     const { exists, isDeleted } = this.changes
     const { method } = frame
-    const done = (result: unknown): Outcome => ({
-      result: encode(result),
-      patches: undefined,
-      hasCalledOut: true,
-    })
+    const done = (value: unknown) => ({ result: encode(value), patches: undefined, hasCalledOut: true })
     if (method === LOCK) return done(exists && this.#found !== 'absent')
     if (info.ownState || info.isolation) {
       const why = info.ownState ? 'keeps its state in its own fields' : 'runs in a worker'
       calls.fail(fatal(cannotTakePart(`${entry.key}, which ${why},`, 'Use ref.send, or call it outside')))
-      throw calls.failure!.error
+      throw must(calls.failure, 'the failure of an attempt').error
     }
     if (isDeleted && mayCreate(info, frame))
       throw cannotTakePart(`Creating ${entry.key} again after its deletion`, 'Reset its state instead')
     const seesFirstState = info.readOnly.has(method) && !frame.mustExist && !isDeleted
     const mayRunUncreated = mayCreate(info, frame) || (seesFirstState && info.hasStandIns)
-    // Its creating call may be waiting for a read of it.
+    // A read that stems from the actor itself may run, because the creating call may be waiting for that read.
     if (!exists && !mayRunUncreated && !(seesFirstState && frame.chain.includes(entry.key)))
       throw notFound(entry.key, info.creates, isDeleted)
     if (method === CREATE && exists) throw new BadInputError(`${entry.key} exists, so it can't be created`)
@@ -324,7 +319,7 @@ export class Branch {
 
   // The commit
 
-  /** Answers a step of this branch's attempt. */
+  /** Answers a step of the commit protocol for this branch's attempt. */
   vote(step: Step): Vote | Promise<Vote> {
     if (step.kind === 'rows') return { ...YES, rows: this.#rows(step.table) }
     if (!('token' in step) || !this.fits(step)) return NO
@@ -335,7 +330,7 @@ export class Branch {
     if (step.kind === 'prepare') this.#prepare(step.primary)
     else this.abortUnlessPrepared()
     const { log, gate } = this.#parts
-    // A record proves by itself that this peer was still the owner.
+    // A durable record proves that this peer was still the owner. A vote without a record has to ask the replicas.
     const proof = step.kind === 'prepare' ? log.whenDurable(log.sequence) : gate.confirmed(log.sequence)
     return proof.then(() => YES)
   }
@@ -344,10 +339,8 @@ export class Branch {
     if (this.#writer && this.#writerTasks?.changes.some(([kind]) => kind === 'deleted'))
       return this.changes.rows(table, 'deleted')
     const draft = this.#writer && this.#runs.get(this.#writer)?.draft
-    return this.changes.rows(
-      table,
-      draft instanceof Draft && !draft.isOver ? (draft.state as object) : undefined,
-    )
+    const running = draft instanceof Draft && !draft.isOver ? (draft.state as object) : undefined
+    return this.changes.rows(table, running)
   }
 
   async #claim(partners: readonly ActorKey[]): Promise<Vote> {
@@ -365,7 +358,7 @@ export class Branch {
     return this.isOver ? NO : { ...YES, keys: claims.flatMap((claim) => claim.keys()) }
   }
 
-  /** Throws DiskFullError. */
+  /** From now on, no call of the attempt begins, and plain reads wait. Throws DiskFullError. */
   beginVoting(): void {
     this.changes.checkRoom()
     this.#phase = 'voting'
@@ -376,7 +369,7 @@ export class Branch {
     if (this.#phase === 'prepared') return
     const { entry, log, delegate, services } = this.#parts
     const { method, moves } = this.changes
-    // The entry of a primary is never applied. It only makes the readers of its rows wait [lock-orders-queries].
+    // The primary's own prepared entry is never applied. It only makes the queries of its rows wait [lock-orders-queries].
     const { patches, tasks } = primary === entry.key ? { patches: undefined, tasks: [] } : this.changes
     this.beginVoting()
     this.#phase = 'prepared'
@@ -392,16 +385,16 @@ export class Branch {
     delegate.preparedChanged()
   }
 
-  /** Ends the branch without a change. A prepared one only after its primary has said so. */
+  /** Ends the branch without a change. Call this for a prepared branch only after its primary has reported the abort. */
   abort(): void {
     if (this.isOver) return
     const { log, execution } = this.#parts
     const isPrepared = this.#phase === 'prepared'
     if (isPrepared) log.commit(undefined, undefined, [['resolved']], false, '#transaction abort')
-    // [first-success-creates]. The root's method may run again, and a throw of it has the same effect.
+    // Discard a provisional actor [first-success-creates]. Not the root: its method may run again, and a final throw discards it.
     const isOfRoot = this.attempt.root === this.#parts.entry.key
     if (log.absence === 'provisional' && log.taskQueue.callCount === 0 && !isOfRoot)
-      execution.recordOwn(undefined, endOf(log), '#transaction abort')
+      execution.recordOwn(undefined, deletionOf(log), '#transaction abort')
     this.#tellAborted?.(true)
     this.end(false)
   }
@@ -409,7 +402,7 @@ export class Branch {
   /** Applies the prepared change. */
   commit(): void {
     const { log, execution } = this.#parts
-    execution.recordPrepared(log.taskQueue.prepared!)
+    execution.recordPrepared(must(log.taskQueue.prepared, 'the prepared change'))
     this.end(true)
   }
 

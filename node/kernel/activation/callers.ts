@@ -15,7 +15,7 @@ import { FROM_TASK_QUEUE } from '../task-queue/finisher.ts'
 
 export type Standing = 'live' | 'over' | 'unknown'
 
-/** `unknown`: the caller knows a newer registry than this peer, or a much older one. */
+/** `unknown`: this peer's registry lacks the caller, which is either very new, or long dead and forgotten. */
 export function standingOf(registry: RegistryState, caller: CallerId): Standing {
   if (isBoot(caller)) {
     const boot = registry.boots.get(caller)
@@ -26,12 +26,12 @@ export function standingOf(registry: RegistryState, caller: CallerId): Standing 
   return digests.size > 0 && digests.has(digestOfSender(caller)) ? 'over' : 'live'
 }
 
-/** A call from an actor's task queue itself, not one that it caused. Nobody waits for its result. */
+/** Whether the call is an actor's send or alarm, and not a nested call of one. Nobody waits for its result. */
 export const isSend = ({ caller, path }: CallId): boolean => path === '' && !isBoot(caller)
 
 export const isFromTaskQueue = ({ path }: CallId): boolean => path === FROM_TASK_QUEUE
 
-/** The row of a call in call/repeat-rules.ts. A read stores nothing, whatever it carries. */
+/** The row of a call in call/repeat-rules.ts. A read stores nothing, so its key or step makes no difference. */
 export function kindOf({ id, key, ofStep, leftMs }: CallFrame, isRead: boolean): CallKind {
   if (ofStep && !isRead) return key ? 'keyed below step' : 'below step'
   if (key && !isRead) return key.isSession ? 'session' : 'keyed'
@@ -40,7 +40,7 @@ export function kindOf({ id, key, ofStep, leftMs }: CallFrame, isRead: boolean):
   return leftMs > NO_LIMIT_MS / 2 ? 'patient' : 'plain'
 }
 
-/** The table of calls has the error of a call under this ID [step-calls-finish]. */
+/** The ID under which the call table stores the error of call `id` [step-calls-finish]. */
 export const errorIdOf = (id: CallId): CallId => ({ ...id, path: errorPath(id.path) })
 
 /**

@@ -19,6 +19,8 @@ import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../mesh/capabilities.ts'
 import { downgradeTarget } from '../../../mesh/registry/migrations.ts'
 import { MOST_LOST } from '../../../mesh/registry/poison-checks.ts'
+import type { Origin } from '../../api/running-call.ts'
+import { registryOf } from '../../driver/mesh-handle.ts'
 import { runAppCode, startOf } from '../call/app-code.ts'
 import { additions, type Fields } from '../draft/new-fields.ts'
 import {
@@ -31,38 +33,44 @@ import {
   UnfitState,
 } from '../execute/migration.ts'
 import { quarantinedState } from '../execute/shapes.ts'
+import type { Answer, CallFrame } from '../messages/frames.ts'
+import { toFrame } from '../messages/remote-error.ts'
 import { isA } from '../messages/thrown.ts'
+import type { ActorEntry } from '../type/actor-entry.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import type { ActivationLog } from './activation-log.ts'
+import type { ActivationLog, ActivationParts } from './activation-log.ts'
 import { quarantineReason, START } from './poison-checks.ts'
 import type { HostServices } from './services.ts'
 import { TakenBack } from './shard-reports.ts'
 
-/** `why`: the state is unfit, for that reason. `isSuspected`: see {@link SuspectedState}. */
+/** An object means that the state cannot be converted. `isSuspected`: see {@link SuspectedState}. */
 export type Conversion = 'unchanged' | 'converted' | { readonly why: string; readonly isSuspected: boolean }
 
 /** Makes the object of a start with these encoded arguments, and resolves with its initial state. */
 type Construct = (init: Uint8Array | undefined) => Promise<object>
+
+type ObjectStage = 'none' | 'starting' | 'live'
 
 export class Converter {
   readonly #info: TypeInfo
   readonly #services: HostServices
   readonly #log: ActivationLog
   readonly #resolved: () => Promise<void>
-  /** A start is between its first look at the state and its record. */
+  /** Set while a start converts the state. A conversion without an object waits for this promise. */
   #start: Promise<unknown> | undefined
-  /** The last record that has changed the shape. */
+  /** The last record that has converted the state. */
   #stored: readonly [ActorLog, sequence: number] | undefined
+  #sleeping: AbortController | undefined
 
   /** `resolved` resolves when the log has no prepared transaction. */
-  constructor(info: TypeInfo, services: HostServices, log: ActivationLog, resolved: () => Promise<void>) {
+  constructor({ info, services, log }: ActivationParts, resolved: () => Promise<void>) {
     this.#resolved = resolved
     this.#info = info
     this.#services = services
     this.#log = log
   }
 
-  /** For a start [start-is-a-change]. Rejects with UnfitState, or like `construct`. */
+  /** Converts the state for a start, which calls `construct` [start-is-a-change]. May reject with UnfitState. */
   starting(log: ActorLog, construct: Construct, signal: AbortSignal): Promise<ActorLog> {
     const start = this.#convertForStart(log, construct, signal)
     const ended = start.catch(() => {})
@@ -72,7 +80,7 @@ export class Converter {
     })
   }
 
-  /** Resolves when the shape that the running object has is acknowledged. */
+  /** Resolves when the record of the last conversion is acknowledged. */
   async started(): Promise<void> {
     const [log, sequence = 0] = this.#stored ?? []
     await log?.whenDurable(sequence)
@@ -80,8 +88,8 @@ export class Converter {
 
   async #convertForStart(log: ActorLog, construct: Construct, signal: AbortSignal): Promise<ActorLog> {
     const [info, { mesh, reports, makeRef }, { entry }] = [this.#info, this.#services, this.#log]
-    const { peers, shards } = mesh.registry!
-    // One state that no peer can read must not leave its whole shard without an owner, or undo a downgrade.
+    const { peers, shards } = registryOf(mesh)
+    // Ask for a newer owner only if a peer has that class. Otherwise one state would orphan its shard, or undo a downgrade.
     if (
       log.version > info.version &&
       shards.types.get(info.name)?.downgradeTo === undefined &&
@@ -98,10 +106,25 @@ export class Converter {
     return log
   }
 
-  /**
-   * For an actor without an object: no hook runs, and nothing becomes due. `signal` is aborted when nothing may be written any more.
-   */
-  async sleeping(object: () => 'none' | 'starting' | 'live', signal: AbortSignal): Promise<Conversion> {
+  /** Converts the state without starting the actor: no hook runs, and nothing becomes due. Rejects after {@link abort}. */
+  async sleeping(object: () => ObjectStage, isSkippedIfUnfit = false): Promise<Conversion> {
+    this.#sleeping = new AbortController()
+    try {
+      const conversion = await this.#convertSleeping(object, this.#sleeping.signal)
+      this.#sleeping.signal.throwIfAborted()
+      if (isSkippedIfUnfit && typeof conversion === 'object' && object() !== 'live') this.#markSkipped()
+      return conversion
+    } finally {
+      this.#sleeping = undefined
+    }
+  }
+
+  /** The actor leaves, so a running {@link sleeping} must write nothing more. */
+  abort(error: Error): void {
+    this.#sleeping?.abort(error)
+  }
+
+  async #convertSleeping(object: () => ObjectStage, signal: AbortSignal): Promise<Conversion> {
     const [info, { shapes, reports, poisonChecks }] = [this.#info, this.#services]
     for (;;) {
       while (this.#start !== undefined) await this.#start
@@ -115,10 +138,10 @@ export class Converter {
       const [to, { changed }] = [this.#downgradeTo, log]
       if (to !== undefined && object() === 'starting')
         return log.version > to && this.#isQuarantined ? this.#quarantined() : 'unchanged'
-      // Arguments may bring fields that other actors do not have.
+      // An actor with constructor arguments may have fields that others lack, so the shape of the class cannot vouch for it.
       if (to === undefined ? log.init === undefined && shapes.fits(info, log) : log.version <= to)
         return this.#fit('unchanged')
-      // [converted-once]
+      // If anything changes while this conversion waits, discard its result, and start again [converted-once].
       const isOvertaken = (): boolean =>
         signal.aborted ||
         log !== this.#log.living ||
@@ -150,12 +173,12 @@ export class Converter {
       if (isOvertaken()) continue
       const { wakeAt } = log
       this.#store(log, next)
-      log.wakeAt = wakeAt // So it needs no second record to fall asleep.
+      log.wakeAt = wakeAt // Keep the wake time, or falling asleep would need a second record.
       return this.#fit('converted')
     }
   }
 
-  /** [sleeps-downgraded]. For an actor that leaves memory. */
+  /** During a downgrade, converts the state of an actor that leaves memory back to the older version [sleeps-downgraded]. */
   downgrade(): void {
     const [to, log] = [this.#downgradeTo, this.#log.living]
     if (to === undefined || log === undefined || isEnding(log) || log.taskQueue.prepared) return
@@ -175,21 +198,21 @@ export class Converter {
     return this.#fit('converted')
   }
 
-  /** [skipped-state-returns] */
-  markSkipped(): void {
+  /** Marks an unfit state that a feed has passed over, so that removing the mark is a change [skipped-state-returns]. */
+  #markSkipped(): void {
     const log = this.#log.living
     if (log === undefined || isEnding(log) || log.taskQueue.prepared || log.fields.includes(SKIPPED)) return
     const { state, version, fields, init } = log
     this.#store(log, { state, version, fields: [...fields, SKIPPED], init })
   }
 
-  /** The other states of its type must not wait for that one. */
+  /** Counts unreadable records as an unfit state, so that the migration of the type does not wait for this actor. */
   unreadable(error: unknown): Conversion {
     return this.#unfit(new UnfitState(`its records cannot be read: ${reasonOf(error)}`))
   }
 
   get #downgradeTo(): number | undefined {
-    return downgradeTarget(this.#services.mesh.registry!, this.#info.name, this.#info.version)
+    return downgradeTarget(registryOf(this.#services.mesh), this.#info.name, this.#info.version)
   }
 
   #asStart<Result>(work: () => Result): Result {
@@ -217,7 +240,7 @@ export class Converter {
     return this.#unfit(quarantinedState(this.#lostWithStart, quarantineReason(this.#log.entry, START)))
   }
 
-  /** [unfit-state-stays] */
+  /** Reports an UnfitState in a notice, and leaves the state as it is [unfit-state-stays]. Rethrows other errors. */
   #unfit(error: unknown): Exclude<Conversion, string> {
     if (!isA(error, UnfitState)) throw error
     const { reports, warn } = this.#services
@@ -226,7 +249,7 @@ export class Converter {
     return { why: error.message, isSuspected: isA(error, SuspectedState) }
   }
 
-  /** New fields are a small write, however large the state is. */
+  /** Records the converted state. Within one version, only the new fields are written, however large the state is. */
   #store(log: ActorLog, next: Stored): void {
     const observed = this.#services.ranges?.observe(this.#log.entry.key, log, true)
     if (next.version !== log.version) log.migrate(next)
@@ -236,3 +259,30 @@ export class Converter {
     observed?.()
   }
 }
+
+/**
+ * Converts stored work, such as the arguments of a send, and blames `migrateWork` on that work. If `convert` throws, the work
+ * waits for another release [undeclared-work-waits], and a warning and the actor's status say why.
+ */
+export function convertFor<Converted>(
+  { reports, warn, strayed }: Pick<HostServices, 'reports' | 'warn' | 'strayed'>,
+  entry: ActorEntry,
+  { method, args }: Omit<Origin, 'actor'>,
+  convert: () => Converted,
+): Converted {
+  try {
+    const origin = { actor: entry.key, method, args }
+    return runAppCode({ strayed: (error) => strayed(entry, error), origin }, convert)
+  } catch (error) {
+    if (reports.held(entry, (error as Error).message))
+      warn(entry, 'stored work waits for another release', error)
+    throw error
+  }
+}
+
+/** For work that cannot be converted. A send of the app gets an error, so that it is stored and outlives the app's process. */
+export const heldAnswer = ({ dropsResult }: CallFrame, error: unknown): Answer => ({
+  kind: 'error',
+  error: toFrame(error),
+  ...(!dropsResult && { isPostponed: true }),
+})

@@ -1,4 +1,4 @@
-// A host that is about to be ended by the app's code tells the others which work that is (../call/app-code.ts). Otherwise they need
+// A host that the app's code is about to end tells the others which work that is (../call/app-code.ts). Otherwise they need
 // three lost hosts to find it (poison-checks.ts), which is more than a small mesh can spare.
 //
 // - [culprit-ends-one-host] Work that its host has named is quarantined at the next host, before it has run there.
@@ -21,9 +21,9 @@ import { digestOf } from '../call/retries.ts'
 
 const MOST_CULPRITS = 1000
 const ASK_MS = 1000
-/** Shorter than the default time limit of a call, which may wait for an innocent start [quarantine-is-a-pause]. */
+/** The first quarantine is shorter than a call's default time-out, since the work may be innocent [quarantine-is-a-pause]. */
 const QUARANTINE_FIRST_MS = 20_000
-/** The pause triples with each further lost host, up to this. */
+/** A quarantine triples with each further lost host, up to this limit. */
 export const QUARANTINE_MAX_MS = 24 * 3600_000
 
 export const WHY_QUARANTINED =
@@ -49,7 +49,7 @@ interface Report extends Work {
   readonly isWithdrawn?: boolean
 }
 
-/** Empty `args` stand for all. */
+/** The request that names a culprit to another host. Empty `args` stand for any arguments. */
 export const CULPRIT = requestType(
   'culprit',
   object<Report>({ actor: singleActor, method: name, args: name, isWithdrawn: optional(flag) }),
@@ -59,7 +59,7 @@ export const CULPRIT = requestType(
 export class Culprits {
   readonly #mesh: MeshHandle
   readonly #clock: Clock
-  /** What other hosts have reported, and when, until the registry has it. */
+  /** The reports of other hosts, with their wall-clock times. Each stays until the registry has it. */
   #reported: readonly (Report & { readonly at: number })[] = []
 
   constructor(mesh: MeshHandle, clock: Clock) {
@@ -73,7 +73,7 @@ export class Culprits {
     })
   }
 
-  /** Names the work whose code is running. False if the mesh has not started that code. Needs no event loop. */
+  /** Reports the work whose code is running. False if the mesh has not started that code. Needs no turn of the event loop. */
   readonly reportRunning = (): boolean => {
     const origin = runningOrigin()
     if (origin === undefined) return false
@@ -86,23 +86,23 @@ export class Culprits {
     return true
   }
 
-  /** The wall-clock time at which a host has named that work; nearly always undefined. */
+  /** The wall-clock time at which a host has reported this work as a culprit; nearly always undefined. */
   reportedAt(actor: ActorKey, work: () => Work): number | undefined {
     return this.#reported.find((report) => report.actor === actor && covers(report, work()))?.at
   }
 
-  /** The digest of the arguments with which a host has last named that method. */
+  /** The digest of the arguments in the latest report about this method. */
   reportedArgs(actor: ActorKey, method: string): string | undefined {
     return this.#reported.findLast((report) => report.actor === actor && report.method === method)?.args
   }
 
-  /** For work that the mesh does not repeat by itself. Only the report remembers it, so its pause does not grow. */
+  /** Whether to quarantine work that the mesh does not repeat by itself. Its pause never grows: the registry has no count. */
   holdsBack(origin: Origin): boolean {
     const at = this.reportedAt(origin.actor, () => workIn(origin))
     return at !== undefined && isHeldBack(this.#mesh, RELAPSED_LOST, this.#clock.wall() - at)
   }
 
-  /** The registry has the report. A host that kept it would hold it against that work long after its repair. */
+  /** Call this when the registry has the report. All hosts forget it, or they would quarantine the work long after its repair. */
   recorded(actor: ActorKey, { method, args }: Work): void {
     this.#forget(actor, { method, args })
     this.#tell({ actor, method, args, isWithdrawn: true })
@@ -115,7 +115,7 @@ export class Culprits {
   #tell(report: Report): void {
     for (const { peer, description } of live(this.#mesh))
       if (peer !== this.#mesh.self && description.canHost)
-        this.#mesh.ask(peer, CULPRIT, report, ASK_MS).catch(() => {}) // only a hint
+        this.#mesh.ask(peer, CULPRIT, report, ASK_MS).catch(() => {}) // The report is only a hint.
   }
 }
 

@@ -11,7 +11,7 @@ import type { Clock } from '../../ports/ports.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { isFromTaskQueue } from './callers.ts'
 
-/** When an actor has to leave, its reads may run for this long. Most end by then. */
+/** When an actor has to leave, its running reads get this long to end. */
 export const LAST_READS_MS = 1000
 /** A call that runs longer than this keeps its shard from optional moves. */
 export const LONG_CALL_MS = 200
@@ -22,7 +22,7 @@ export class Drain {
   readonly #clock: Clock
   readonly #isMoving: (actor: ActorKey) => boolean
   readonly #since: number
-  /** The longest run of each actor that was seen. */
+  /** For each actor, the longest run that `observe` has seen, in milliseconds. */
   readonly #takesMs = new Map<ActorKey, number>()
   #oldestMs = 0
   #deadline = Number.POSITIVE_INFINITY
@@ -33,7 +33,7 @@ export class Drain {
     this.#since = clock.now()
   }
 
-  /** Takes the actor and the age in milliseconds of each run that the shard waits for, until `deadline`. */
+  /** Notes the runs that the shard waits for, as actors with ages in milliseconds. They are interrupted at `deadline`. */
   observe(runs: readonly (readonly [ActorKey, number])[], deadline: number): void {
     this.#deadline = deadline
     this.#oldestMs = runs.reduce((most, [, forMs]) => Math.max(most, forMs), 0)
@@ -41,13 +41,13 @@ export class Drain {
       this.#takesMs.set(actor, Math.max(forMs, this.#takesMs.get(actor) ?? 0))
   }
 
-  /** How much longer a read that began then may run. It may be a long poll, which never ends by itself. */
+  /** How much longer a read may run. Reads need a limit, because a long poll never ends by itself. */
   leftForRead(runsSince: number): number {
     return Math.max(runsSince, this.#since) + LAST_READS_MS - this.#clock.now()
   }
 
   holds({ actor, id, chain }: CallFrame): boolean {
-    if (isFromTaskQueue(id)) return false // Nothing may overtake it [enqueued-call-finishes].
+    if (isFromTaskQueue(id)) return false // A half-done call runs before all others [enqueued-call-finishes].
     if (chain.some(this.#isMoving)) return false // [needed-calls-pass]
     const takesMs = this.#takesMs.get(actor) ?? 0
     const wouldBeInterrupted = this.#clock.now() + takesMs + LONG_CALL_MS >= this.#deadline

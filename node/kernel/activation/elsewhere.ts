@@ -6,7 +6,7 @@ import { hasMethod, versionAt } from '../../../mesh/capabilities.ts'
 import type { ActorKey, PeerId } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import type { HostCandidate } from '../../../mesh/placement/fit.ts'
-import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { type MeshHandle, registryOf } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { sleep } from '../../ports/timing.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
@@ -27,10 +27,7 @@ export class Elsewhere {
     this.#clock = clock
   }
 
-  /**
-   * Why the method has to wait for another owner of the shard; undefined if it runs here, or no other peer has it
-   * either.
-   */
+  /** Asks for a move if only another host has the method, and returns why the call has to wait. Otherwise undefined. */
   moveFor(
     { key, epoch }: Pick<ActorEntry, 'key' | 'epoch'>,
     info: TypeInfo,
@@ -42,24 +39,24 @@ export class Elsewhere {
     return `${info.name} has no method ${method} on this peer: the actor moves to ${knownNames(this.#mesh)(to)}, whose class has it`
   }
 
-  /** The same for a send of a newer release, whose arguments the class here cannot read [undeclared-work-waits]. */
+  /** Like {@link moveFor}, for a send of a newer release, whose arguments the class here cannot read [undeclared-work-waits]. */
   moveForVersion(shard: Pick<ActorEntry, 'key' | 'epoch'>, info: TypeInfo, version = 0): string | undefined {
     if (version <= info.version || info.type.migrateWork?.[version] !== undefined) return undefined
-    if (this.#mesh.registry!.shards.types.get(info.name)?.downgradeTo !== undefined) return undefined
+    if (registryOf(this.#mesh).shards.types.get(info.name)?.downgradeTo !== undefined) return undefined
     const to = this.move(shard, (host) => versionAt(host, info.name) >= version)
     return to && `the actor moves to ${knownNames(this.#mesh)(to)}, whose class has version ${version}`
   }
 
-  /** Asks for a move of the name's shard to a host that passes the test. Returns that host; undefined if there is none. */
+  /** Asks to move the actor's shard to a host for which `isAble` is true. Returns that host; undefined if there is none. */
   move(
     { key, epoch }: Pick<ActorEntry, 'key' | 'epoch'>,
     isAble: (host: HostCandidate) => boolean,
   ): PeerId | undefined {
-    const shard = this.#mesh.registry!.shards.keyOf(key)
+    const shard = registryOf(this.#mesh).shards.keyOf(key)
     const to = this.#mesh.ownerWith(shard, isAble)
     if (to !== undefined && !this.#asked.has(shard)) {
       this.#asked.add(shard)
-      this.#mesh.command({ kind: 'move', shard, epoch, to }).catch(() => {}) // whoever needs it asks again
+      this.#mesh.command({ kind: 'move', shard, epoch, to }).catch(() => {}) // The caller's retry asks again.
       void sleep(this.#clock, AGAIN_MS).then(() => this.#asked.delete(shard))
     }
     return to

@@ -35,11 +35,11 @@ import { errorIdOf, isFromTaskQueue, isSend } from './callers.ts'
 import { errorKeyOf, expiryOf } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import type { PendingCall } from './pending-calls.ts'
-import { lineOfStepCall } from './step-keys.ts'
+import { keyOfStepCall } from './reruns.ts'
 
-/** What the end of such a write adds to the log. */
+/** What the end of an entered call adds to its record: changes of the key table, the call table and the task queue. */
 export interface Ending {
-  readonly line?: SettledKey | undefined
+  readonly keyEntry?: SettledKey | undefined
   readonly call?: SettledCall | undefined
   readonly changes: readonly TaskQueueChange[]
 }
@@ -47,13 +47,13 @@ export interface Ending {
 /** What entered calls ask of their live actor. */
 interface Delegate {
   readonly receive: Receive
-  /** Drops the work if the actor leaves first. */
+  /** Runs `work` in a turn of its own, unless the actor leaves first. */
   inTurn(work: () => void): void
-  /** Only in a turn, because sends must be recorded in the order of their numbers. */
+  /** Call this only in a turn, because sends must be recorded in the order of their numbers. */
   commit(changes: readonly TaskQueueChange[]): void
 }
 
-/** What a record needs so that the task queue has a call. `changes` is empty if the call is there, and is not interrupted. */
+/** What a record needs to enter a call into the task queue. `changes` is empty if the call is there, and is not interrupted. */
 interface Entering {
   readonly id: string
   readonly until: number
@@ -61,7 +61,7 @@ interface Entering {
   readonly changes: readonly TaskQueueChange[]
 }
 
-/** The retry of an alarm or of a dead letter has another call ID, but the same seed. */
+/** The call's ID in the task queue. The seed is used because the retry of an alarm or a dead letter has another call ID. */
 function entryIdOf(frame: CallFrame): string {
   const { id, key, ofStep } = frame
   if (key) return `${placeOf(key)} ${key.digest}`
@@ -96,12 +96,12 @@ export class EnteredCalls {
       : undefined
   }
 
-  /** Its caller gets the error of a run from the task queue, so that needs no dead letter. */
+  /** Withdraws the dead letter of a call that failed in a run from the task queue, because its caller now gets the error. */
   withdrawLetter({ id }: CallFrame): void {
     this.#delegate.commit([this.#withdrawal(nameOfCall(id))])
   }
 
-  /** Call this before the method can take task numbers, which must not be below the low-water mark of its calls. */
+  /** The scope of a call that enters before it calls out. Make it before the method can take a lower task number. */
   scopeOf(call: PendingCall, goesOn: () => boolean, isGivenUp: () => boolean): Partial<CallScopeInit> {
     const { log, services } = this.#init
     const { frame } = call
@@ -112,22 +112,18 @@ export class EnteredCalls {
     const deadline = key ? Math.max(call.deadline, services.clock.now() + FINISH_MS) : call.deadline
     const seed = (): Seed => entry?.seed ?? seedOf(frame)
     const takeover = this.#takeover(entry)
+    const root = { caller: this.#self, n, path: '' }
     const gate = async (): Promise<void> => {
       if (!goesOn()) return
       call.fullDisk?.enter()
       call.isEntered = true // [enqueued-call-finishes]
       call.deadline = Math.max(call.deadline, deadline)
       const changes = [this.#entry(frame, n, seed()), ...takeover]
-      await this.#taskQueue.record(changes, () => log.commitTaskQueue(changes)) // the commit also proves ownership
+      await this.#taskQueue.record(changes, () => log.commitTaskQueue(changes)) // Also proves ownership.
     }
     return {
       seed,
-      calls: new NestedCalls({
-        root: { caller: this.#self, n, path: '' },
-        seed,
-        ofStep,
-        restored: frame.restored,
-      }),
+      calls: new NestedCalls({ root, seed, ofStep, restored: frame.restored }),
       lowWaterMarks: { own: 0, all: lowWaterMark },
       deadline,
       gate,
@@ -136,17 +132,13 @@ export class EnteredCalls {
     }
   }
 
-  /** For the record of a checkpoint. */
+  /** Enters the call as a part of a checkpoint's record. */
   enter(frame: CallFrame, seed: Seed): Entering {
     const entry = this.entryOf(frame)
     const change = this.#entry(frame, this.#taskQueue.numberOf(entry).n, seed)
     const [, id, , , , , until, , by] = change
-    return {
-      id,
-      until,
-      by,
-      changes: entry?.isInterrupted === false ? [] : [change, ...this.#takeover(entry)],
-    }
+    const changes = entry?.isInterrupted === false ? [] : [change, ...this.#takeover(entry)]
+    return { id, until, by, changes }
   }
 
   #entry(frame: CallFrame, n: number, seed: Seed): TaskQueueChange & { 0: 'entered' } {
@@ -154,66 +146,55 @@ export class EnteredCalls {
     const entry = this.entryOf(frame)
     const by = frame.id.path === '' || isFromTaskQueue(frame.id) ? entry?.by : frame.id
     const [id, ofStep] = [entry?.id ?? entryIdOf(frame), entry?.ofStep ?? frame.ofStep]
-    return [
-      'entered',
-      id,
-      n,
-      key,
-      method,
-      args,
-      this.#until(key),
-      seed,
-      by,
-      ofStep,
-      this.#init.info.workVersion,
-    ]
+    const { workVersion } = this.#init.info
+    return ['entered', id, n, key, method, args, this.#until(key), seed, by, ofStep, workVersion]
   }
 
-  /** [keyed-write-once], [step-calls-finish] */
+  /** Stores the result where a repeat looks for it: under the key [keyed-write-once], or the caller's ID [step-calls-finish]. */
   returned({ frame }: PendingCall, result: Uint8Array): Ending {
     const { key, lowWaterMarks } = frame
     const entry = this.entryOf(frame)
     const { log, services } = this.#init
     return {
-      line: key
+      keyEntry: key
         ? { ...key, until: this.#until(key), result, isError: false }
-        : frame.ofStep && lineOfStepCall(log, services, entry?.by ?? frame.id, result),
+        : frame.ofStep && keyOfStepCall(log, services, entry?.by ?? frame.id, result),
       call: isFromTaskQueue(frame.id) && entry?.by ? { ...entry.by, lowWaterMarks, result } : undefined,
       changes: this.#end(entry),
     }
   }
 
-  /** Carries out the rule for a run that has not returned. `waitingCaller` waits for its error. Undefined if it needs no record. */
+  /** Carries out `rule` for a run that has thrown. `waitingCaller` gets the error. Undefined if the ending needs no record. */
   threw(call: PendingCall, rule: Rule, error: ErrorFrame, waitingCaller = call.frame): Ending | undefined {
     const { frame, resumedBy, replies, cancellation } = call
     const { record, retry } = rule
     const { key, lowWaterMarks } = frame
     const entry = this.entryOf(frame)
     if (entry?.progress && !key && !frame.ofStep) return this.#interrupt(entry, entry.progress, frame, rule)
-    const lineFor = (its: CallKey): Ending => ({
-      line: { ...its, until: this.#until(its), result: encode(error), isError: true },
+    const errorUnder = (its: CallKey): Ending => ({
+      keyEntry: { ...its, until: this.#until(its), result: encode(error), isError: true },
       changes: this.#end(entry),
     })
-    if (entry === undefined) return key && record === 'error' ? lineFor(key) : undefined // It has called nobody.
+    if (entry === undefined) return key && record === 'error' ? errorUnder(key) : undefined // The call has never entered.
     if (retry === 'finish') this.finisher.postpone(entry)
     if (record === 'nothing') return undefined
-    if (key && record === 'error for ID') return lineFor(errorKeyOf(waitingCaller, key))
-    if (key?.isSession && record === 'error') return lineFor(key) // Its client will ask for it.
+    if (key && record === 'error for ID') return errorUnder(errorKeyOf(waitingCaller, key))
+    if (key?.isSession && record === 'error') return errorUnder(key) // The session's client will ask for the error.
     const isUnheard =
       isFromTaskQueue(frame.id) || (resumedBy && replies.size === 0 && !cancellation.isCancelled)
     const letter = isUnheard ? [this.#letter(entry, error, record === 'paused')] : []
     if (record === 'paused') return { changes: [['interrupted', entry.id], ...letter] }
     const result = encode({ kind: 'error', error })
     const ending = key
-      ? lineFor(key)
+      ? errorUnder(key)
       : { call: { ...errorIdOf(entry.by ?? frame.id), lowWaterMarks, result }, changes: this.#end(entry) }
     return { ...ending, changes: [...ending.changes, ...letter] }
   }
 
-  /** The entry stays, because a retry has to know that the calls before the checkpoint were made. */
+  /** Ends a failed run with checkpoints. Its entry stays, so that a retry does not repeat the calls before the checkpoint. */
   #interrupt(entry: CallEntry, progress: Progress, frame: CallFrame, rule: Rule): Ending | undefined {
     if (rule.retry === 'wait') return void this.finisher.postpone(entry)
-    // A dead letter may wait for days, and an open number would keep all targets of this actor from forgetting.
+    // Release the number: a dead letter may wait for days, and meanwhile no target of this actor could drop a stored result.
     const makesNewCalls = rule.answer === 'error' && (isSend(frame.id) || frame.dropsResult)
     const n = makesNewCalls ? 0 : progress.n
     const released: TaskQueueChange[] =
@@ -225,7 +206,7 @@ export class EnteredCalls {
     this.#delegate.inTurn(() => {
       if (this.#init.log.taskQueue.call(entry.id) !== entry) return
       const { progress, key, ofStep } = entry
-      // Its caller's retry is refused as well, and a sender then makes a dead letter of its own.
+      // A living caller needs no dead letter: its retry is refused too, and a sender then makes a dead letter of its own.
       const hasCaller = progress && !key && !ofStep && !this.#init.services.isGone(progress.call.caller)
       this.#delegate.commit([
         ['interrupted', entry.id],
@@ -234,7 +215,7 @@ export class EnteredCalls {
     })
   }
 
-  /** The retry of a paused call resumes it, by its key or its number. That of any other is a new call. */
+  /** Makes the call's dead letter. Its retry resumes a paused call, by key or number, and makes any other call anew. */
   #letter(call: CallEntry, error: ErrorFrame, isPaused: boolean): TaskQueueChange {
     const { id, key, by, progress, method, args, version } = call
     const seed = progress ? seedAt(call.seed, progress.seedId) : call.seed

@@ -17,12 +17,13 @@
 // a change: the guards of the class (`#checked`), and a full disk (full-disk.ts). Most methods are synchronous, and should not
 // pay for a promise. So the functions here return `Later`, which is a promise only if there is something to wait for.
 //
+// - [failure-ends-one-call] Whatever fails while a call runs or is answered ends only that call, with the error. If the call has
+//   a record already, the live actor ends instead, and its successor finds the answer in the log.
 // - [first-success-creates] An actor exists from the record of its first call that returns. If that call throws, the
 //   provisional actor is deleted with all that `onActivate` did, and only the answer stays.
 
 import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
-import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type {
   CallEntry,
   PreparedEntry,
@@ -30,14 +31,14 @@ import type {
   TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
 import { typeOfActor } from '../../../mesh/ids.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
 import { methodRan } from '../../api/channels.ts'
-import { BadInputError, CallTimeoutError } from '../../api/errors.ts'
+import { BadInputError } from '../../api/errors.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import { dropped } from '../call/call-errors.ts'
-import { seedOf } from '../call/keys.ts'
-import { GRACE_MS, NestedCalls } from '../call/nested-calls.ts'
-import { type CallKind, isStoredFirst, type RunOutcome, ruleFor } from '../call/repeat-rules.ts'
+import { GRACE_MS } from '../call/nested-calls.ts'
+import { isStoredFirst, ruleFor } from '../call/repeat-rules.ts'
 import type { CallScopeInit } from '../call/scope.ts'
 import { withNewFields } from '../draft/new-fields.ts'
 import {
@@ -50,11 +51,10 @@ import {
   versionOf,
 } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
-import { type Answer, attemptOf, type CallFrame } from '../messages/frames.ts'
+import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, plainError, textOf, toFrame } from '../messages/remote-error.ts'
 import { isWanted } from '../task-queue/alarms.ts'
 import { checkOrder } from '../task-queue/failed-work.ts'
-import { FINISH_MS } from '../task-queue/finisher.ts'
 import { listsOf, type TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { changesAlarms, changesSectionsVisibly } from '../task-queue/task-queue-runner.ts'
 import type { TransactionCalls } from '../transaction/calls.ts'
@@ -63,26 +63,33 @@ import { CREATE, isForRuntime, RESTORE } from '../type/reserved.ts'
 import { argumentsFor, needsConversion } from '../type/stored-work.ts'
 import { type ActorModule, type SystemMethod, systemMethodOf } from './actor-module.ts'
 import { type AnsweredCalls, payloadOf, rememberedBytes } from './answered-calls.ts'
-import { isFromTaskQueue, isSend, kindOf } from './callers.ts'
+import { isSend } from './callers.ts'
+import { convertFor, heldAnswer } from './converter.ts'
 import type { Ending } from './entered-calls.ts'
 import { FreedSpace, FullDiskWrite } from './full-disk.ts'
-import { checkCall, checkChange } from './guarded-changes.ts'
+import { checkCall } from './guarded-changes.ts'
 import type { Guard } from './guards.ts'
-import { convertFor, heldAnswer } from './held-work.ts'
-import { type Hook, type HookChange, type HookControl, runHook } from './hooks.ts'
 import { RunMeter } from './measured.ts'
 import { type Gate, once } from './output-gate.ts'
 import { hasCaller, isComputation, type PendingCall } from './pending-calls.ts'
 import { blamedFor } from './poison-checks.ts'
-import { type ProgressParts, resume, saveProgress } from './progress.ts'
-import { earlierTries } from './reruns.ts'
-import { lineOfRestore } from './step-keys.ts'
-import { encodeWithin, endOf, endTrial, replacementIn, replacing, tasksOfRestore } from './system-calls.ts'
+import { allowCheckpoints, type ProgressParts } from './progress.ts'
+import { earlierTries, keyOfRestore, kindOfCall, nestedCallsFor, outcomeOfThrow } from './reruns.ts'
+import {
+  deletionOf,
+  encodeWithin,
+  endTrial,
+  replacementIn,
+  replacing,
+  tasksOfRestore,
+} from './system-calls.ts'
 
-/** Replaces the result of a send, which nobody gets. A target may have many senders, and remembers a call of each. */
+/** Replaces the result of a send, which nobody reads. A target remembers a call of each sender, so results would add up. */
 const NOTHING = new Uint8Array()
 
-/** Undefined if the work is done. */
+type Changes = readonly TaskQueueChange[]
+
+/** A promise only if the work is not done yet, so that a synchronous method pays for no promise. */
 export type Later = Promise<void> | undefined
 
 /** Calls `then` at once with a plain value, and later with the value of a promise. */
@@ -92,26 +99,16 @@ function after<T>(value: T | Promise<T>, then: (value: T) => void): Later {
   return undefined
 }
 
-/** For a run that does not enter the task queue. */
-function callsOf(frame: CallFrame, kind: CallKind): NestedCalls {
-  const { id, key, ofStep, restored, resumes } = frame
-  let known: Seed | undefined
-  const seed = (): Seed => {
-    known ??= seedOf(frame)
-    return key && known.key ? { ...known, id: known.key } : known // The repeats of a read share nothing but its key.
-  }
-  const root = resumes ?? attemptOf({ id, failures: id.path === '' ? frame.seed.throws : 0 })
-  // Calls that clean up get IDs of their own, so a rerun could repeat what its first run has done.
-  const isLast = (): boolean => key === undefined && !frame.lost && kind === 'plain'
-  return new NestedCalls({ root, seed, ofStep, restored, ofRead: key, isLast })
-}
-
-/** Nobody waits for a method whose attempt has failed. */
+/** The outcome of a method in a transaction. Resolves as soon as the attempt fails, without waiting for the method. */
 async function inTransaction(
   calls: TransactionCalls,
   returned: Outcome | Promise<Outcome>,
 ): Promise<Outcome> {
-  return (await calls.outcomeOf(returned)) ?? { error: toFrame(calls.failure!.error ?? aborted()) }
+  return (
+    (await calls.outcomeOf(returned)) ?? {
+      error: toFrame(must(calls.failure, 'the failure of an attempt').error ?? aborted()),
+    }
+  )
 }
 
 function withoutResult(ran: Outcome | Promise<Outcome>): Outcome | Promise<Outcome> {
@@ -120,15 +117,13 @@ function withoutResult(ran: Outcome | Promise<Outcome>): Outcome | Promise<Outco
 }
 
 export interface ExecutionInit extends ProgressParts {
-  /** True once this object is given up. Methods that still run have no effect. */
-  readonly isOver: () => boolean
   readonly modules: readonly ActorModule[]
   readonly answeredCalls: AnsweredCalls
   /** Runs a call that belongs to a transaction, or is one. */
   readonly transact: (call: PendingCall) => Later
   /** Does the work in a turn of its own, unless the object stops first. */
   readonly inTurn: (work: () => void) => void
-  /** Takes a read back, as if it had just arrived. */
+  /** Starts a read again, as if it had just arrived. */
   readonly readAgain: (call: PendingCall) => void
   /** Called whenever a method has returned. */
   readonly returned: () => void
@@ -163,11 +158,11 @@ export class Execution {
     this.#guards = init.services.guardsOf(init.info)
   }
 
-  /** Methods that have not returned. */
+  /** The number of methods that have not returned. */
   get running(): number {
     return this.#running
   }
-  /** Running methods that may change the state. */
+  /** The number of running methods that may change the state. */
   get writing(): number {
     return this.#writing
   }
@@ -176,26 +171,26 @@ export class Execution {
     return this.#spoiled
   }
 
-  /** Call this when a change is discarded, or the log's state was replaced. */
+  /** Marks an object with `ownState` as unusable. Call this when a change is discarded, or the log's state is replaced. */
   spoil(): void {
     this.#spoiled = this.#init.info.ownState
   }
 
-  /** Makes ready for the next write. Rejects if the actor ends here first. */
+  /** Waits until the next write may begin, and replaces a spoiled object. Rejects if the actor ends here first. */
   prepare(): Later {
     return this.#spoiled || this.#init.journal.congested() ? this.#makeReady() : undefined
   }
 
   async #makeReady(): Promise<void> {
     const { journal, log, renew } = this.#init
-    // If the replicas do not acknowledge, the actor waits. Otherwise the process would run out of memory.
+    // Back pressure: without this wait, unacknowledged records would pile up until the process runs out of memory.
     if (journal.congested()) await log.whenDurable(log.sequence)
     if (!this.#spoiled) return
     await renew()
     this.#spoiled = false
   }
 
-  /** [large-answers-are-bounded]. Work that has begun, or that no caller would repeat, always runs. */
+  /** Whether to refuse a method with large answers [large-answers-are-bounded]. Half-done work and sends always run. */
   lacksRoomFor(call: PendingCall): boolean {
     const { method, id, system, transaction, dropsResult } = call.frame
     if (dropsResult || !this.#largeMethods?.has(method)) return false
@@ -206,16 +201,16 @@ export class Execution {
     return !info.readOnly.has(method) && rememberedBytes(log, id.caller) >= services.limits.pendingBytes / 4
   }
 
-  /** A failure ends only this call, and the next one runs [failure-ends-one-call]. */
+  /** Runs the call, and records and answers it. Never throws or rejects for a failure of the call [failure-ends-one-call]. */
   run(call: PendingCall): Later {
     const { log, isOver, info, lost, gate } = this.#init
     const { sequence } = log
     const failed = (error: unknown): void => {
-      if (isOver() || error instanceof ExecutorLost) return // the activation answers the callers
+      if (isOver() || error instanceof ExecutorLost) return // The activation answers the callers of a lost object.
       if (call.isRecorded) lost(`it failed: ${textOf(error)}`)
       else {
         const explained = toFrame(explain(info, call.frame.method, error))
-        this.#threw(call, explained, sequence, once(gate.confirmed(sequence)))
+        this.#threw(call, explained, sequence, gate.whenConfirmed(sequence))
       }
     }
     try {
@@ -227,44 +222,12 @@ export class Execution {
     }
   }
 
-  /** Runs a hook if the class has it, and records its change. */
-  async runHook(hook: Hook, control: HookControl): Promise<void> {
-    const { info, log, services } = this.#init
-    if (!info.hooks.has(hook.name)) return
-    const change = await runHook(this.#init, hook, control)
-    if (!control.goesOn()) return
-    const isWanted = (): boolean => control.goesOn() && services.clock.now() < change.deadline
-    const claiming = checkChange(this.#init, {
-      ...change,
-      by: 'hook',
-      work: { method: '' },
-      isWanted,
-      isPatient: true,
-    })
-    const endClaim = claiming && (await claiming)
-    try {
-      if (control.goesOn()) this.#recordHook(hook, change)
-    } finally {
-      endClaim?.(log)
-    }
-  }
-
-  #recordHook(hook: Hook, { patches, taskQueue }: HookChange): void {
-    const { executor, gate, log } = this.#init
-    executor.check() // [uncommitted-work-is-void]: the work of a lost thread must not be committed
-    const isFirst = hook.name === 'onActivate' && !hook.argument // [new-until-activated]
-    const setUp: TaskQueueChange[] = isFirst ? [['health', { ...log.taskQueue.health, isSetUp: true }]] : []
-    if (patches !== undefined || taskQueue.length > 0)
-      this.recordOwn(patches, [...setUp, ...taskQueue], `#hook ${hook.name}`)
-    gate.begin()
-  }
-
   /** Records a change that belongs to no call, such as that of a hook. */
-  recordOwn(patches: Uint8Array | undefined, changes: readonly TaskQueueChange[], label: string): void {
+  recordOwn(patches: Uint8Array | undefined, changes: Changes, label: string): void {
     this.#record(changes, patches, () => this.#init.log.commit(patches, undefined, changes, false, label))
   }
 
-  /** [earlier-tries-are-stored]. Call it before you rely on the number of the call's own record. */
+  /** Records the unrecorded answers of a nested call's earlier siblings [earlier-tries-are-stored]. Advances `log.sequence`. */
   recordEarlierTries({ frame }: PendingCall): void {
     if (frame.id.path === '') return
     const { log } = this.#init
@@ -286,26 +249,26 @@ export class Execution {
     return calls.failure ? undefined : outcome
   }
 
-  /** Records and answers the call of a transaction, like one whose method had that outcome. */
-  conclude(call: PendingCall, outcome: Outcome, changes: readonly TaskQueueChange[] = [], method = ''): void {
+  /** Records and answers the root call of a transaction, as if an ordinary method had ended with `outcome`. */
+  conclude(call: PendingCall, outcome: Outcome, changes: Changes = [], method = ''): void {
     const { info, log, gate, isOver } = this.#init
-    call.nested = callsOf(call.frame, this.#kindOf(call)) // It leaves no call half done.
+    call.nested = nestedCallsFor(call.frame, kindOfCall(this.#init, call)) // A transaction leaves no call half done.
     if (isOver()) return
     if ('result' in outcome && info.readOnly.has(call.frame.method) && !call.alarm)
-      this.#answer(call, { kind: 'result', result: outcome.result }, once(gate.confirmed(log.sequence)))
+      this.#answer(call, { kind: 'result', result: outcome.result }, gate.whenConfirmed())
     else this.#hasWritten(call, log.sequence, outcome, changes, call.frame.system && `#transaction ${method}`)
   }
 
   /** Applies the change that a transaction has prepared. */
   recordPrepared({ patches, tasks, method }: PreparedEntry): void {
-    if (this.#init.log.absence === 'provisional') this.#comeIntoBeing()
+    this.#createIfProvisional()
     this.recordOwn(patches, [['resolved'], ...tasks], `#transaction ${method}`)
     this.#init.executor.notify(false)
   }
 
   #begin(call: PendingCall): Later {
     const { info, log, pending, transact } = this.#init
-    // The repeat of a half-done call may come from the release that has begun it.
+    // Finish a half-done call with its stored arguments, because its repeat may come from another release.
     const begun = this.#entryOf(call)
     if (begun && !begun.isInterrupted)
       call.frame = { ...call.frame, args: begun.args, version: begun.version }
@@ -325,7 +288,7 @@ export class Execution {
     return undefined
   }
 
-  /** Gives stored work the arguments for this class. False if the work has to wait for another release. */
+  /** Converts the arguments that another release has stored. False if that fails: then the call is answered, and has to wait. */
   #convert(call: PendingCall): boolean {
     const { info, entry, services } = this.#init
     const { frame } = call
@@ -349,7 +312,7 @@ export class Execution {
     })
   }
 
-  /** A write whose change a guard refuses counts as having thrown. Its claims end with {@link run}. */
+  /** Shows a write's change to the guards, and turns their refusal into the method's error. {@link run} ends the claims. */
   #checked(
     call: PendingCall,
     outcome: Outcome | Promise<Outcome>,
@@ -362,17 +325,17 @@ export class Execution {
       return { error: toFrame(error) }
     }
     try {
-      return (
-        checkCall(this.#init, call, outcome.patches, draft.changes)?.then(() => outcome, refused) ?? outcome
-      )
+      const checking = checkCall(this.#init, call, outcome.patches, draft.changes)
+      return checking?.then(() => outcome, refused) ?? outcome
     } catch (error) {
       return refused(error)
     }
   }
 
-  /** [first-success-creates]. The record has to follow at once. */
-  #comeIntoBeing(): void {
+  /** Makes a provisional actor exist with the next record, which has to follow at once [first-success-creates]. */
+  #createIfProvisional(): void {
     const { log, taskQueue, gate, services, entry } = this.#init
+    if (log.absence !== 'provisional') return
     log.create()
     taskQueue.created()
     gate.begin(log.sequence + 1)
@@ -388,7 +351,7 @@ export class Execution {
     return this.#init.info.isolation ? read?.catch((error) => this.#readFailed(call, error)) : read
   }
 
-  /** A read can change threads, or lose a thread that only reads (workers/reader.ts). */
+  /** A read in a worker may have to run again in another thread, or lose the thread that only reads (workers/reader.ts). */
   #readFailed(call: PendingCall, error: unknown): void {
     const { isOver, pending, readAgain } = this.#init
     const isLost = error instanceof ExecutorLost
@@ -404,22 +367,19 @@ export class Execution {
     if (isOver() || !pending.has(call)) return
     if ('error' in outcome) return this.#threw(call, outcome.error, base, unchanged)
     const { result, hasCalledOut } = outcome
-    this.#answer(call, { kind: 'result', result }, hasCalledOut ? once(gate.confirmed(base)) : unchanged)
+    this.#answer(call, { kind: 'result', result }, hasCalledOut ? gate.whenConfirmed(base) : unchanged)
   }
 
   #write(call: PendingCall): Later {
     const { info, log, taskQueue, gate, services, transact } = this.#init
     if (services.mesh.quota.isFull) {
-      call.fullDisk = new FullDiskWrite(
-        call.frame,
-        services.mesh.quota,
-        this.#hasEntered(call) || !hasCaller(call),
-      )
+      const mustFinish = this.#hasEntered(call) || !hasCaller(call)
+      call.fullDisk = new FullDiskWrite(call.frame, services.mesh.quota, mustFinish)
       if (!call.fullDisk.mayBegin) return void this.#refuse(call, call.fullDisk.refusal)
     }
-    // A call that has entered under an earlier release is half done, and has to be finished as it began.
+    // If an earlier release, in which the method was no transaction, has left the call half done, finish it as an ordinary write.
     if (info.transactions.has(call.frame.method) && !this.#hasEntered(call)) {
-      call.fullDisk = undefined // Each participant judges its own change.
+      call.fullDisk = undefined // Each participant checks its own change against the full disk when it votes.
       return transact(call)
     }
     const base = log.sequence
@@ -428,13 +388,7 @@ export class Execution {
     return after(outcome, (done) => this.#hasWritten(call, base, done, draft.changes))
   }
 
-  #hasWritten(
-    call: PendingCall,
-    base: number,
-    outcome: Outcome,
-    tasks: readonly TaskQueueChange[],
-    label?: string,
-  ): void {
+  #hasWritten(call: PendingCall, base: number, outcome: Outcome, tasks: Changes, label?: string): void {
     const { isOver, gate, log, services } = this.#init
     if (isOver()) return
     if (call.fullDisk?.fits(call.frame, outcome, tasks, log.state, services.makeRef) === false) {
@@ -443,18 +397,18 @@ export class Execution {
     }
     if ('error' in outcome) {
       this.#threw(call, outcome.error, base, once(gate.unchanged(call.frame, base)))
-      // Before the next call is given to a thread that cannot hear it.
+      // Tell the executor now, or the next call could go to a thread that is still busy with the cancelled method.
       if (call.cancellation.isCancelled) this.#init.executor.dropped?.()
       return
     }
     const { result, patches, hasCalledOut, hasUsedId } = outcome
-    const kind = this.#kindOf(call)
+    const kind = kindOfCall(this.#init, call)
     if (
       patches !== undefined ||
       tasks.length > 0 ||
       ruleFor(kind, 'returned').record === 'result' ||
       this.#hasEntered(call) ||
-      // Its ID may stand for an effect outside, which a rerun with other arguments would double [ambiguous-rerun-fails].
+      // The method may have used its ID for an outside effect, which a rerun would repeat [ambiguous-rerun-fails].
       (kind !== 'plain' && kind !== 'patient' && hasUsedId) ||
       log.absence === 'provisional'
     )
@@ -471,29 +425,15 @@ export class Execution {
     return this.#init.log.taskQueue.callCount === 0 ? undefined : this.#init.entered().entryOf(frame)
   }
 
-  async #recordCheckpoint(
-    call: PendingCall,
-    goesOn: () => boolean,
-    patches: Uint8Array | undefined,
-    added: readonly TaskQueueChange[],
-  ): Promise<void> {
-    const { log, taskQueue, entry } = this.#init
-    await checkCall(this.#init, call, patches, added)
-    try {
-      if (!goesOn()) throw dropped(entry.key, call.frame.method, GRACE_MS)
-      this.recordEarlierTries(call)
-      if (log.absence === 'provisional') this.#comeIntoBeing()
-      this.recordOwn(patches, [...taskQueue.settled(), ...added], `#checkpoint ${call.frame.method}`)
-    } finally {
-      call.endClaim?.(log)
-      delete call.endClaim
-    }
+  recordCheckpoint(call: PendingCall, patches: Uint8Array | undefined, added: Changes): void {
+    this.recordEarlierTries(call)
+    this.#createIfProvisional()
+    this.recordOwn(patches, [...this.#init.taskQueue.settled(), ...added], `#checkpoint ${call.frame.method}`)
   }
 
-  /** Unlike an error, a refusal leaves nothing in the actor that would have to be written. */
+  /** Answers without a record. Unlike an error, a refusal is not remembered, so a retry of the call may run. */
   #refuse(call: PendingCall, refusal: Answer): void {
-    const { gate, log } = this.#init
-    this.#answer(call, refusal, once(gate.confirmed(log.sequence)))
+    this.#answer(call, refusal, this.#init.gate.whenConfirmed())
   }
 
   #runSystemMethod(call: PendingCall, method: SystemMethod): void {
@@ -504,7 +444,7 @@ export class Execution {
     this.#commit(call, { result, patches: undefined, hasCalledOut: true }, tasks.changes, label)
   }
 
-  /** Runs no method of the class, see system-calls.ts. */
+  /** Restores the state in the object's turn (system-calls.ts). No method of the class runs. */
   async #runSystemCall(call: PendingCall): Promise<void> {
     const { services, log, isOver, executor } = this.#init
     const { frame } = call
@@ -519,25 +459,25 @@ export class Execution {
     }
     const { replacement, patches } = await this.#busy(prepare, call, true)
     if (isOver()) return
-    this.spoil() // the object's fields still have the former state
+    this.spoil() // The object's fields still have the former state.
     const done = { result: encode(log.sequence + 1), patches, hasCalledOut: true }
     this.#commit(call, done, tasksOfRestore(log.taskQueue, replacement), replacement.label)
   }
 
-  /** Throws or rejects if the executor is lost. Then this live actor is being replaced. */
+  /** Runs the method in a new scope. Throws or rejects only if the executor is lost: then this live actor is being replaced. */
   #execute(
     kind: Invocation['kind'],
     call: PendingCall,
     base: Version,
     gate: () => Promise<void>,
-    taskQueue: TaskQueueDraft | undefined,
+    draft: TaskQueueDraft | undefined,
     joined?: Joined,
   ): Outcome | Promise<Outcome> {
     const { isOver, services, executor, info, log } = this.#init
     const { deadline, cancellation } = call
     const { lowWaterMarks, method, args, chain: callers, actor, resumes } = call.frame
-    const callKind = this.#kindOf(call)
-    const calls = joined || isStoredFirst(callKind) ? undefined : callsOf(call.frame, callKind)
+    const callKind = kindOfCall(this.#init, call)
+    const calls = joined || isStoredFirst(callKind) ? undefined : nestedCallsFor(call.frame, callKind)
     const chain = [...callers, actor]
     const goesOn = (): boolean => !isOver() && call.runsSince !== undefined
     const waits = joined?.calls.waits ?? services.waits(actor)
@@ -549,17 +489,17 @@ export class Execution {
     const scope: CallScopeInit = {
       calls,
       seed: calls?.init.seed,
-      lowWaterMarks: resumes ? { own: 0, all: 0 } : lowWaterMarks, // the frame's marks belong to another caller
+      lowWaterMarks: resumes ? { own: 0, all: 0 } : lowWaterMarks, // A resumed frame has another caller's marks.
       chain,
       deadline,
       lease: joined ? undefined : call,
       isTimed: call.frame.isTimed,
       cancellation,
       gate,
-      // A call that the method has not awaited may still be at the gate when it returns.
+      // A nested call that the method has not awaited may still wait at the output gate when the method returns.
       goesOn: () => goesOn() || (call.hasReturned === true && !isOver()),
       isOver,
-      taskQueue,
+      taskQueue: draft,
       waits,
       span,
       lists,
@@ -567,21 +507,15 @@ export class Execution {
     if (calls === undefined)
       Object.assign(scope, joined?.scope ?? this.#init.entered().scopeOf(call, goesOn, isOver))
     call.nested = scope.calls
-    if (taskQueue && !joined) this.#allowCheckpoints(call, scope, taskQueue, goesOn)
-    taskQueue?.runsFor(scope.seed)
+    if (draft && !joined)
+      allowCheckpoints(this.#init, { call, draft, goesOn, execution: this }, scope, this.#entryOf(call))
+    draft?.runsFor(scope.seed)
     const since = services.clock.now()
     call.runsSince = since
     const run = (): Outcome | Promise<Outcome> => {
       mark()
-      const ran = executor.run({
-        kind,
-        method,
-        args,
-        blamed: blamedFor(call.frame),
-        overtakes: call.overtakes,
-        base,
-        scope,
-      })
+      const blamed = blamedFor(call.frame)
+      const ran = executor.run({ kind, method, args, blamed, overtakes: call.overtakes, base, scope })
       const returned = call.frame.dropsResult ? withoutResult(ran) : ran
       mark(actor, method)
       call.costMs = services.clock.now() - since
@@ -591,30 +525,11 @@ export class Execution {
       return returned
     }
     const checked =
-      taskQueue && !joined && this.#guards.length > 0 ? () => this.#checked(call, run(), taskQueue) : run
+      draft && !joined && this.#guards.length > 0 ? () => this.#checked(call, run(), draft) : run
     const outcome = this.#busy(checked, call, kind === 'write')
     if (!methodRan.hasSubscribers && span === undefined) return outcome
     this.#meter ??= new RunMeter(this.#init)
     return this.#meter.measure(call, since, span, outcome)
-  }
-
-  #allowCheckpoints(
-    call: PendingCall,
-    scope: CallScopeInit,
-    draft: TaskQueueDraft,
-    goesOn: () => boolean,
-  ): void {
-    const { gate } = scope
-    const calls = call.nested!
-    const entry = this.#entryOf(call)
-    if (entry?.progress) resume(this.#init, call, entry, entry.progress)
-    const save: CallScopeInit['save'] = (checkpoint) =>
-      saveProgress(
-        this.#init,
-        { call, draft, goesOn, record: (...change) => this.#recordCheckpoint(call, goesOn, ...change) },
-        checkpoint,
-      )
-    Object.assign(scope, { save, seed: () => calls.seed, gate: () => call.checkpointed ?? gate() })
   }
 
   /** A method that ignores its abort signal counts as having thrown. It may keep running, but its draft is discarded. */
@@ -631,7 +546,7 @@ export class Execution {
     return { error: toFrame(error) }
   }
 
-  /** Counts the work as running until it has returned. */
+  /** Counts `work` in `running`, and if it `writes` in `writing`, until it has ended. */
   #busy<T>(work: () => T | Promise<T>, call: PendingCall, writes: boolean): T | Promise<T> {
     this.#running++
     if (writes) this.#writing++
@@ -639,34 +554,35 @@ export class Execution {
     try {
       done = work()
     } catch (error) {
-      this.#over(undefined, writes)
+      this.#end(undefined, writes)
       throw error
     }
-    if (done instanceof Promise) return this.#overLater(done, call, writes)
-    this.#over(call, writes)
+    if (done instanceof Promise) return this.#endLater(done, call, writes)
+    this.#end(call, writes)
     return done
   }
 
-  #overLater<T>(done: Promise<T>, call: PendingCall, writes: boolean): Promise<T> {
+  #endLater<T>(done: Promise<T>, call: PendingCall, writes: boolean): Promise<T> {
     return done.then(
       (value) => {
-        this.#over(call, writes)
+        this.#end(call, writes)
         return value
       },
       (error: unknown) => {
-        this.#over(undefined, writes)
+        this.#end(undefined, writes)
         throw error
       },
     )
   }
 
-  /** `call` is undefined if its executor was lost. */
-  #over(call: PendingCall | undefined, writes: boolean): void {
+  /** `call` is undefined if the work has thrown, as when the executor is lost. The call then still counts as having begun. */
+  #end(call: PendingCall | undefined, writes: boolean): void {
     if (call !== undefined) call.runsSince = undefined
     call?.endPoisonCheck?.()
     this.#running--
     if (writes) this.#writing--
-    // It may have changed a field of the object, which makes no record.
+    invariant(this.#writing >= 0 && this.#running >= this.#writing, 'each method ends only once')
+    // A write may have set a `volatile` field. That makes no record, so `#record` would not tell the observers.
     if (writes && this.#init.info.volatile.size > 0)
       this.#init.services.observers.tell(this.#init.entry.key, 'changed')
     this.#init.returned()
@@ -675,32 +591,34 @@ export class Execution {
   #commit(
     call: PendingCall,
     { result, patches, hasCalledOut }: Done,
-    added: readonly TaskQueueChange[],
+    added: Changes,
     label = call.alarm === undefined ? call.frame.method : `#alarm ${call.frame.method}`,
   ): void {
-    const { log, taskQueue, executor, gate } = this.#init
+    const { log, taskQueue, executor, gate, isOver } = this.#init
+    invariant(!isOver(), '[dropped-object-is-silent]')
+    invariant(!call.isRecorded, '[exactly-once-in-state]: a call has only one record')
     const { id, lowWaterMarks, key, retryOf } = call.frame
     const kept = isSend(id) ? NOTHING : result
     const settled = hasCaller(call)
       ? { caller: id.caller, n: id.n, path: id.path, lowWaterMarks, result: kept, retryOf }
       : undefined
     const ending = this.#mayBeEntered(call) ? this.#init.entered().returned(call, result) : undefined
-    const line = call.frame.method === RESTORE ? lineOfRestore(log, this.#init.services) : ending?.line
+    const keyEntry = call.frame.method === RESTORE ? keyOfRestore(log, this.#init.services) : ending?.keyEntry
     const changes = [...taskQueue.settled(), ...added]
     if (ending !== undefined) changes.push(...ending.changes)
     this.recordEarlierTries(call)
     log.keys?.forget(this.#init.services.taskQueue.clock.wall())
-    if (log.absence === 'provisional') this.#comeIntoBeing()
+    this.#createIfProvisional()
     const isKnown =
       hasCalledOut || call.checkpoints || added.length > 0 || !hasCaller(call) || call.endClaim !== undefined
-    // Only a call of which no other actor knows may be lost [relaxed-only-to-caller].
+    // Only a call of which no other actor knows may be answered before its record is durable [relaxed-only-to-caller].
     const relaxed = isKnown ? undefined : gate.relaxed(call.frame)
     const deferred = relaxed !== undefined
     this.#record(changes, patches, () => {
-      log.commit(patches, ending?.call ?? settled, changes, deferred, label, line)
+      log.commit(patches, ending?.call ?? settled, changes, deferred, label, keyEntry)
       call.isRecorded = true
     })
-    // An alarm is how an actor follows the clock, which no read set has.
+    // Actors use alarms to follow the clock. No read set includes the clock, so any read may now give another result.
     if (call.alarm !== undefined) this.#init.services.observers.tell(this.#init.entry.key, 'invalidated')
     executor.notify(false)
     const record = log.sequence
@@ -708,12 +626,12 @@ export class Execution {
     this.#freed?.reclaim(log)
     this.#answer(call, { kind: 'result', result }, opening)
     if (key === undefined) return
-    // Repeats that have waited share the answer [repeats-share-answer].
+    // Queued repeats with the same key get the same result, without running [repeats-share-answer].
     for (const repeat of this.#init.pending.takeRepeats(call))
       this.#answer(repeat, { kind: 'result', result }, gate.written(record))
   }
 
-  #record(changes: readonly TaskQueueChange[], patches: Uint8Array | undefined, commit: () => void): void {
+  #record(changes: Changes, patches: Uint8Array | undefined, commit: () => void): void {
     const { taskQueue, executor, log, entry, services } = this.#init
     const observers = services.observers.of(entry.key)
     if (patches !== undefined) for (const observer of observers) observer.patching?.(log.copy.state, patches)
@@ -730,46 +648,14 @@ export class Execution {
   }
 
   #mayBeEntered(call: PendingCall): boolean {
-    return isStoredFirst(this.#kindOf(call)) || this.#hasEntered(call)
-  }
-
-  #kindOf({ frame, alarm }: PendingCall): CallKind {
-    return kindOf(
-      frame,
-      alarm === undefined && !isFromTaskQueue(frame.id) && this.#init.info.readOnly.has(frame.method),
-    )
-  }
-
-  /** The column of a run that has thrown in call/repeat-rules.ts, and the error for its callers. */
-  #outcomeOf(call: PendingCall, thrown: ErrorFrame): readonly [RunOutcome, ErrorFrame] {
-    const { pending, services } = this.#init
-    const { id, actor, method } = call.frame
-    const [outcome, error] = call.nested?.threw(thrown) ?? ['threw', thrown]
-    // Only its app can repeat a plain call, and that learns more from the error itself.
-    if (outcome === 'ambiguous') return [outcome, this.#kindOf(call) === 'plain' ? thrown : error]
-    // A call that always takes too long would hold back the undoing of its caller for ever.
-    if (
-      outcome === 'unanswered' &&
-      isFromTaskQueue(id) &&
-      services.clock.wall() > call.frame.seed.at + FINISH_MS
-    )
-      return ['overran', error]
-    if (services.clock.now() < call.deadline && !call.cancellation.isCancelled)
-      return [outcome === 'threw' && pending.awaited(call) === undefined ? 'unheard' : outcome, error]
-    if (isFromTaskQueue(id) || (call.checkpoints && isStoredFirst(this.#kindOf(call))))
-      return ['overran', error]
-    const message = `${actor}.${method} did not end in time. Give the call a larger timeoutMs`
-    return [
-      'aborted',
-      id.path === '' ? error : toFrame(new CallTimeoutError(message, { executed: 'unknown' })),
-    ]
+    return isStoredFirst(kindOfCall(this.#init, call)) || this.#hasEntered(call)
   }
 
   #threw(call: PendingCall, thrown: ErrorFrame, base: number, gate: Gate): void {
     if (!call.overtakes) this.spoil() // [failure-discards-object]: the method may have left its fields half changed
     const { id, method } = call.frame
     const { pending, entered, gate: output, services, entry } = this.#init
-    const [kind, [outcome, error]] = [this.#kindOf(call), this.#outcomeOf(call, thrown)]
+    const [kind, [outcome, error]] = [kindOfCall(this.#init, call), outcomeOfThrow(this.#init, call, thrown)]
     const rule = ruleFor(kind, outcome)
     const ending =
       call.nested && this.#mayBeEntered(call)
@@ -777,52 +663,49 @@ export class Execution {
         : undefined
     const record = ending === undefined ? base : this.#recordError(call, ending)
     const opening = (): Gate => (ending === undefined ? gate : output.written(record))
-    const answer = {
-      kind: 'error',
-      error,
-      ...(rule.answer === 'interrupted' && { isInterrupted: true as const }),
-    } as const
+    const interrupted = rule.answer === 'interrupted' && ({ isInterrupted: true } as const)
+    const answer = { kind: 'error', error, ...interrupted } as const
     if (rule.retry === 'wait' && id.path === '')
       services.warn(entry, `${method} waits for another actor, and will run again`, plainError(error))
-    // Such a call comes again under the same ID, and must not get this answer then.
+    // This call will be retried under the same ID, and has to run then. So its answer is not cached.
     if (answer.isInterrupted && (id.path !== '' || rule.retry === 'wait')) {
       const waits = outcome === 'outage' && { isPostponed: true as const } // [outage-uses-no-attempt]
       this.#answer(call, { ...answer, ...waits, error: { ...error, executed: 'unknown' } }, opening())
     } else {
-      // A repeat that came too late to prevent the cancellation runs by itself [repeats-share-answer].
+      // A repeat does not share the error of a cancelled call, but runs by itself [repeats-share-answer].
       const repeats = call.cancellation.isCancelled ? [] : pending.takeRepeats(call)
       for (const each of [call, ...repeats]) this.#answerUnrecorded(each, answer, record, opening())
     }
     const { log, info, inTurn } = this.#init
     if (log.absence !== 'provisional' || info.readOnly.has(method)) return
-    // A failed transaction has given up its turn, and another call may be creating the actor.
+    // A failed transaction has given up its turn, and another call may be creating the actor by now. So wait for a new turn.
     if (info.transactions.has(method)) inTurn(() => this.#discard(method))
     else this.#discard(method)
   }
 
-  /** [first-success-creates]. An interrupted call that has called others needs the same state for its repeat. */
+  /** Deletes a provisional actor [first-success-creates], unless a half-done call needs the same state for its repeat. */
   #discard(method: string): void {
     const { log } = this.#init
     if (log.absence === 'provisional' && log.taskQueue.callCount === 0)
-      this.recordOwn(undefined, endOf(log), `#threw ${method}`)
+      this.recordOwn(undefined, deletionOf(log), `#threw ${method}`)
   }
 
   /** Returns the record's sequence number. */
-  #recordError(call: PendingCall, { line, call: settled, changes }: Ending): number {
+  #recordError(call: PendingCall, { keyEntry, call: settled, changes }: Ending): number {
     const { log } = this.#init
     const label = `#threw ${call.frame.method}`
-    this.#record(changes, undefined, () => log.commit(undefined, settled, changes, false, label, line))
+    this.#record(changes, undefined, () => log.commit(undefined, settled, changes, false, label, keyEntry))
     return log.sequence
   }
 
-  /** Caches the answer [cache-unwritten-answers]. Not for runs from the task queue, whose retries must run again. */
+  /** Answers, and caches the answer [cache-unwritten-answers]. Not for runs from the task queue, whose retries must run again. */
   #answerUnrecorded(call: PendingCall, answer: Answer, base: number, gate: Gate): void {
     if (hasCaller(call)) this.#init.answeredCalls.addUnrecorded(call.frame, base, answer)
     this.#answer(call, answer, gate)
   }
 
   #answer(call: PendingCall, answer: Answer, gate: Gate): void {
-    const { pending, gate: output, services } = this.#init
+    const { pending, services } = this.#init
     const bytes = payloadOf(answer)
     if (bytes >= LARGE_PAYLOAD_BYTES) {
       pending.addBytes(call, bytes)
@@ -830,9 +713,9 @@ export class Execution {
     }
     const costMs = Math.floor(call.costMs)
     const timed = costMs > 0 ? { ...answer, costMs } : answer
-    // A controller may make thousands of short calls to its workers, and its own caller has to wait for all of them.
+    // Tell a calling method that it has waited for a computation. Thousands of such calls, each short, then keep its lease alive.
     const isComputed = call.frame.chain.length > 0 && isComputation(call, services.clock.now())
     const marked = isComputed ? { ...timed, isComputed } : timed
-    output.answer(marked, gate, (final) => pending.answer(call, final))
+    gate(() => pending.answer(call, marked))
   }
 }

@@ -23,18 +23,18 @@ import { toFrame } from '../messages/remote-error.ts'
 import { isBookkeeping } from '../type/reserved.ts'
 import { isSend } from './callers.ts'
 
-/** `finish`: any change, which counts against the allowance. `wait`: it must not run. */
+/** What a write may do. `finish`: any change, which counts against the allowance. `wait`: the write must not run. */
 type Permit = 'any' | 'finish' | 'shrink' | 'no change' | 'wait'
 
-/** About what a record takes besides its patch. */
+/** An estimate of a record's bytes besides its patch. */
 const RECORD_BYTES = 256
 
 export function permitFor(frame: CallFrame, quota: Quota): Permit {
   if (!quota.isFull) return 'any'
   const { id, actor, chain, seed, leftMs, isLastSend } = frame
-  if (isBookkeeping(typeOfActor(actor))) return 'any' // Deletions, deployments and revoked logins need these.
+  if (isBookkeeping(typeOfActor(actor))) return 'any' // Deletions, deployments and revoking a login must still work.
   if (id.path !== '') return quota.hadBegun(seed.at) && quota.hasAllowance ? 'finish' : 'no change' // [full-disk-splits-no-work]
-  // A deletion waits for its last sends, and a read for the calls of `onActivate`.
+  // Allow a deleted actor's last sends and the calls of `onActivate`. Otherwise deletions and reads would hang.
   if ((isLastSend || chain.length > 0) && !quota.isExhausted) return 'any'
   // The sends of the app are calls without a time limit.
   if (isSend(id) || leftMs > NO_LIMIT_MS / 2) return 'wait' // [promised-work-awaits-room]
@@ -43,7 +43,7 @@ export function permitFor(frame: CallFrame, quota: Quota): Permit {
 
 export const mayGrow = (permit: Permit): boolean => permit === 'any' || permit === 'finish'
 
-/** To promised work, it is an outage [outage-uses-no-attempt]. */
+/** For a send, an alarm or a step, a full disk is an outage, which uses up no attempt [outage-uses-no-attempt]. */
 export const diskFullAnswer = (quota: Quota): Answer => ({
   kind: 'error',
   error: toFrame(quota.error()),
@@ -68,14 +68,14 @@ export class FullDiskWrite {
     return this.#permit !== 'wait'
   }
 
-  /** The call is about to enter the task queue. That entry is new data, and a promise to finish. Throws DiskFullError. */
+  /** Call this before the call enters the task queue. That entry is new data, and a promise to finish. Throws DiskFullError. */
   enter(): void {
     const isRefused = !mayGrow(this.#permit) && this.#quota.isFull
     this.#permit = isRefused ? 'wait' : 'finish'
     if (isRefused) throw this.#quota.error()
   }
 
-  /** Whether the method's outcome may stand. `state` is the one before the change. */
+  /** Whether the method's outcome may be recorded. `state` is the state before the change. */
   fits(
     frame: CallFrame,
     outcome: Outcome,
@@ -90,7 +90,7 @@ export class FullDiskWrite {
     if (permit === 'finish')
       quota.spendAllowance(RECORD_BYTES + Math.max(frame.args.length, patches?.length ?? 0))
     if (mayGrow(permit)) return true
-    if (patches === undefined && tasks.length === 0) return !(frame.key && quota.isExhausted) // A key stores its answer.
+    if (patches === undefined && tasks.length === 0) return !(frame.key && quota.isExhausted) // A key needs a record.
     if (hasCalledOut && quota.hadBegun(frame.seed.at) && permit === 'shrink') return true // Its calls may have changed others.
     if (permit === 'no change') return false
     if (tasks.some(([kind]) => kind === 'deleted')) return true
@@ -98,17 +98,17 @@ export class FullDiskWrite {
   }
 }
 
-/** What a patch has removed stays in the last snapshot, and becomes garbage only with the next one. */
+/** Frees disk space after an actor has shrunk. What a patch removes stays in the last snapshot, until the next is written. */
 export class FreedSpace {
   /** By how much the state has shrunk while space was short. */
   #bytes = 0
 
-  /** Call it before the patches are applied to `state`. */
+  /** Call this before `patches` are applied to `state`. */
   count(state: object, patches: Uint8Array | undefined, makeRef: MakeRef): void {
     this.#bytes = Math.max(0, this.#bytes - growthBy(state, patches, makeRef))
   }
 
-  /** Writes a snapshot once that would free a third of the actor's size. */
+  /** Writes a snapshot as soon as one would free a third of the actor's size. */
   reclaim(log: ActorLog): void {
     if (this.#bytes === 0 || this.#bytes < log.bytes / 3 || log.absence !== undefined) return
     this.#bytes = 0
@@ -116,7 +116,7 @@ export class FreedSpace {
   }
 }
 
-/** Whether a change leaves less of the actor than before. */
+/** Whether a change makes the actor smaller, counting its state and its task queue. */
 export function shrinks(
   state: object,
   patches: Uint8Array | undefined,

@@ -6,19 +6,19 @@ import type { Origin } from '../../api/running-call.ts'
 import { stateAfter } from '../draft/draft.ts'
 import { isSend } from './callers.ts'
 import type { Claim, Claimant, EndClaim, ProposedChange } from './guards.ts'
-import type { ActorParts } from './live-actor-init.ts'
+import type { ActorParts, HostedActor } from './live-actor-init.ts'
 import { hasCaller, type PendingCall } from './pending-calls.ts'
 import { blamedFor } from './poison-checks.ts'
 
-/** Undefined if the change needs no claim. Otherwise it may be recorded once this resolves, in the same turn of its actor. */
+/** Undefined if the change needs no claim. Otherwise record the change once this resolves, within the same turn of the actor. */
 type Claiming = Promise<EndClaim> | undefined
 
-/** What is blamed if a guard runs code of the app, and that code ends the host. */
+/** The work that is blamed if a guard runs code of the app, and that code ends the host. */
 type Work = Omit<Origin, 'actor'>
 
-/** Throws if a guard refuses the change. */
+/** Shows the change to all guards of the class, and returns their claims. Throws if a guard refuses the change. */
 export function claimsFor(
-  { entry, info, services }: Pick<ActorParts, 'entry' | 'info' | 'services'>,
+  { entry, info, services }: HostedActor,
   { method, args }: Work,
   change: Omit<ProposedChange, 'actor' | 'attribution'>,
 ): readonly Claim[] {
@@ -56,7 +56,7 @@ interface NextChange extends Claimant, Pick<ProposedChange, 'onCost'> {
   readonly taskQueue: readonly TaskQueueChange[]
 }
 
-/** Throws or rejects if a guard refuses the change. An actor can always be deleted. */
+/** Checks the change, and takes its claims. Throws or rejects if a guard refuses. A deletion is never refused. */
 export function checkChange(parts: ActorParts, change: NextChange): Claiming {
   const { info, log, services } = parts
   const { by, work, patches, taskQueue, onCost } = change
@@ -69,7 +69,7 @@ export function checkChange(parts: ActorParts, change: NextChange): Claiming {
   return takeClaims(claimsFor(parts, work, { before, after, isOfHook: by === 'hook', onCost, next }), change)
 }
 
-/** The same for the change of a call. Sets `call.endClaim`. */
+/** {@link checkChange} for the change of a call. Sets `call.endClaim`. */
 export function checkCall(
   parts: ActorParts & { readonly isOver: () => boolean },
   call: PendingCall,
@@ -102,6 +102,6 @@ export function checkCall(
       call.endClaim = end
     })
   } finally {
-    call.costMs += services.clock.now() - since // A quick method can have a slow guard.
+    call.costMs += services.clock.now() - since // Count the guards' time too: a quick method can have a slow guard.
   }
 }

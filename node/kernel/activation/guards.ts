@@ -45,7 +45,7 @@ export interface ProposedChange {
 export interface Claim {
   /** Whether the change adds or removes a key. */
   readonly isChanged: boolean
-  /** All of them, each as `<title of its rule> <key>`. A transaction fails if two of its participants name the same one. */
+  /** All keys, each as `<title of its rule> <key>`. A transaction fails if two of its participants have the same key. */
   keys(): readonly string[]
   /** Resolves when no other actor has the added keys, or can get them before the claim ends. Undefined if none is added. */
   take(claimant: Claimant): Promise<EndClaim> | undefined
@@ -53,15 +53,15 @@ export interface Claim {
 
 export interface Claimant {
   readonly isWanted: () => boolean
-  /** No caller could try again, so the claim waits through obstacles that may last long. */
+  /** True if no caller could try again. The claim then waits even for obstacles that may last long. */
   readonly isPatient: boolean
   /** Called if only the shard's next owner can make the claim. The move must not wait for it. */
   readonly awaitMove?: () => void
-  /** In a transaction or a restore: the names whose keys it changes, too. Their present keys are no obstacle. */
+  /** The other actors, by name, whose keys the same transaction or restore changes. Their present keys are no obstacle. */
   readonly partners?: readonly string[] | undefined
-  /** How long it waits for a rival, in milliseconds. Default: as long as it is wanted. */
+  /** How long the claim waits for a rival, in milliseconds. Default: as long as `isWanted` is true. */
   readonly rivalMs?: number
 }
 
-/** Call it when the change is in that log, or never will be. The claim lasts until all of the log so far is durable. */
+/** Call this when `log` has the change, or never will. The claim lasts until all records of `log` so far are durable. */
 export type EndClaim = (log: ActorLog | undefined) => void

@@ -4,16 +4,12 @@ import type { Health } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
-/** A start that has run for this long was successful: an actor that crashes its host usually does so at once. */
+/** A start counts as successful after this long: an actor that crashes its host usually does so at once. */
 export const STEADY_MS = 5000
 
-/** `cause` is empty for a kill or a crash. */
-export function afterFailure(
-  health: Health,
-  key: ActorKey,
-  { maxRestarts }: TypeInfo,
-  cause: string,
-): Health {
+/** Counts a failure, and halts the actor if its `maxRestarts` are used up. `cause` is empty for a kill or a crash. */
+export function afterFailure(health: Health, key: ActorKey, info: TypeInfo, cause: string): Health {
+  const { maxRestarts } = info
   if (maxRestarts < 0) return health
   const failures = health.failures + 1
   if (failures <= maxRestarts) return { ...health, failures }
@@ -28,7 +24,7 @@ export const adviceForHalted = (key: ActorKey): string =>
 export const adviceForUnfit = (key: ActorKey): string =>
   `Its state is kept. Deploy a class that can convert it, or repair it: "mesh export ${key} > state.jsonl", edit that file, and "mesh import --replace ${typeOfActor(key)} state.jsonl"`
 
-/** Characters of a cause, which every peer has in memory and on disk. */
+/** The most characters of a cause. Notices are in the registry, which every peer has in memory and on disk. */
 const CAUSE_LENGTH = 1000
 
 export const clipped = (cause: string): string =>

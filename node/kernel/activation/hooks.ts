@@ -11,10 +11,12 @@ import { ownScope } from '../call/scope.ts'
 import { ACTIVATE_MS, type Outcome, versionOf } from '../execute/executor.ts'
 import { plainError } from '../messages/remote-error.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
+import type { CompanionParts } from './actor-module.ts'
+import { checkChange } from './guarded-changes.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import type { OutputGate } from './output-gate.ts'
 
-/** A slower hook would keep its peer from leaving, and the actor from its next owner. */
+/** The time limit of `onDeactivate`. A slower hook would keep its peer from leaving, and the actor from its next owner. */
 const DEACTIVATE_MS = 5000
 
 export type Hook =
@@ -27,17 +29,19 @@ export interface HookControl {
   readonly goesOn: () => boolean
   /** Aborted if nobody waits for the hook any more. */
   readonly signal?: AbortSignal
-  /** Called before the hook's first call to another actor. Throws if it may not leave. */
+  /** Called before the hook's first call to another actor. Throws if that call must not be made. */
   readonly leaves?: () => void
 }
 
 export interface HookParts extends LiveActorInit {
   readonly taskQueue: TaskQueueRunner
   readonly gate: OutputGate
+  /** Records a change that belongs to no call. */
+  readonly recordOwn: CompanionParts['commit']
 }
 
 /** A change by a hook, which the log does not have yet. */
-export interface HookChange {
+interface HookChange {
   /** Encoded. Undefined if the state did not change. */
   readonly patches: Uint8Array | undefined
   readonly taskQueue: readonly TaskQueueChange[]
@@ -45,8 +49,35 @@ export interface HookChange {
   readonly deadline: number
 }
 
-/** Throws an error with the hook's message, also if the hook takes too long. */
-export async function runHook(
+/** Runs the hook if the class has it, shows its change to the guards, and records the change. */
+export async function runHook(parts: HookParts, hook: Hook, control: HookControl): Promise<void> {
+  const { info, log, services } = parts
+  if (!info.hooks.has(hook.name)) return
+  const change = await invokeHook(parts, hook, control)
+  if (!control.goesOn()) return
+  const isWanted = (): boolean => control.goesOn() && services.clock.now() < change.deadline
+  const work = { method: '' }
+  const claiming = checkChange(parts, { ...change, by: 'hook', work, isWanted, isPatient: true })
+  const endClaim = claiming && (await claiming)
+  try {
+    if (control.goesOn()) recordHook(parts, hook, change)
+  } finally {
+    endClaim?.(log)
+  }
+}
+
+function recordHook(parts: HookParts, hook: Hook, { patches, taskQueue }: HookChange): void {
+  const { executor, gate, log, recordOwn } = parts
+  executor.check() // [uncommitted-work-is-void]: the work of a lost thread must not be committed
+  const isFirst = hook.name === 'onActivate' && !hook.argument // [new-until-activated]
+  const setUp: TaskQueueChange[] = isFirst ? [['health', { ...log.taskQueue.health, isSetUp: true }]] : []
+  if (patches !== undefined || taskQueue.length > 0)
+    recordOwn(patches, [...setUp, ...taskQueue], `#hook ${hook.name}`)
+  gate.begin()
+}
+
+/** Runs the hook, and records nothing. Throws if the hook throws, is interrupted, or takes too long. */
+async function invokeHook(
   { info, entry, executor, log, taskQueue, gate, pending, services }: HookParts,
   { name, argument }: Hook,
   { goesOn, leaves, signal }: HookControl,
@@ -73,7 +104,7 @@ export async function runHook(
           leaves?.()
           await gate.confirmed(log.sequence)
         },
-        // A late hook still runs, but can make no calls.
+        // A hook that has timed out keeps running, but can make no more calls.
         goesOn: () => !isLate && goesOn(),
         taskQueue: draft,
         waits,

@@ -43,7 +43,7 @@ import type { PendingCall } from './pending-calls.ts'
 
 const MINUTE_MS = 60_000
 export const KEY_MS = 24 * 60 * MINUTE_MS
-/** Three times as long as a client resends. */
+/** How long a session's answer is kept: three times as long as a client resends a call. */
 const SESSION_MS = 15 * MINUTE_MS
 /** Keys are kept this much longer, because the clock of the next owner may be ahead. */
 const CLOCKS_DIFFER_MS = 5 * MINUTE_MS
@@ -52,14 +52,14 @@ const CLOCKS_DIFFER_MS = 5 * MINUTE_MS
 export const expiryOf = (key: CallKey | undefined, wall: number): number =>
   wall + (key?.isSession ? SESSION_MS : KEY_MS) + CLOCKS_DIFFER_MS
 
-/** The key under which the table stores the error for this call ID [throw-frees-key]. */
+/** The key under which the error of this very attempt is stored, so that `key` itself stays free [throw-frees-key]. */
 export function errorKeyOf(frame: CallFrame, key: CallKey): CallKey {
   if (key.isSession) return key
   const { caller, n, path } = attemptOf(frame)
   return { ...key, name: ownerIn(key.name) + hashOf(`threw ${n} ${path} ${caller}`), isSession: true }
 }
 
-/** False if the call is new. */
+/** Answers a repeat from the key table, or refuses a key that a running call has with other arguments. False if new. */
 export function answerByKey(
   { log, pending, services }: LiveActorInit,
   gate: OutputGate,
@@ -68,7 +68,7 @@ export function answerByKey(
   reply: Reply,
 ): boolean {
   const known = answerOfKey(log.keys, frame, key, services.clock.wall())
-  if (known !== undefined) gate.answer(known.answer, gate.written(known.sequence ?? 0), reply)
+  if (known !== undefined) gate.written(known.sequence ?? 0)(() => reply(known.answer))
   else {
     const isTaken = (other: PendingCall): boolean =>
       other.runsSince !== undefined && other.frame.key?.digest !== key.digest
@@ -78,20 +78,16 @@ export function answerByKey(
   return true
 }
 
-/** The refusal of a new write for whose key there is no room. */
-export function ifNoRoom(
-  { log, info, services }: LiveActorInit,
-  frame: CallFrame,
-  key: CallKey,
-): Answer | undefined {
+/** The refusal of a new write if the key table has no room for its key; otherwise undefined. */
+export function ifNoRoom(parts: LiveActorInit, frame: CallFrame, key: CallKey): Answer | undefined {
+  const { log, info, services } = parts
   if (info.readOnly.has(frame.method)) return undefined
   log.keys ??= new KeyTable()
-  return log.keys.hasRoom(key, [...log.taskQueue.calls()], services.limits.keyBytes)
-    ? undefined
-    : tooMany(frame)
+  const hasRoom = log.keys.hasRoom(key, [...log.taskQueue.calls()], services.limits.keyBytes)
+  return hasRoom ? undefined : tooMany(frame, key)
 }
 
-/** Undefined if the call is new. `wall`: milliseconds. */
+/** The answer that the key table has for `key`. Undefined if the call is new. `wall`: the wall-clock time in milliseconds. */
 export function answerOfKey(
   keys: KeyTable | undefined,
   frame: CallFrame,
@@ -104,11 +100,9 @@ export function answerOfKey(
   const known = own !== 'new' || key.isSession ? own : keys.lookup(errorKeyOf(frame, key))
   if (known === 'new') return undefined
   if (known === 'expired') return { answer: expired(frame, key) }
-  return {
-    answer:
-      known.digest === key.digest ? (ifErased(known.result, frame) ?? answerOf(known)) : reused(frame, key),
-    sequence: known.sequence,
-  }
+  const { digest, result, sequence } = known
+  if (digest !== key.digest) return { answer: reused(frame, key), sequence }
+  return { answer: ifErased(result, frame) ?? answerOf(known), sequence }
 }
 
 const answerOf = ({ result, isError }: KeptAnswer): Answer =>
@@ -123,8 +117,8 @@ function reused({ actor }: CallFrame, { isSession, n }: CallKey): Answer {
   )
 }
 
-function tooMany({ actor, key }: CallFrame): Answer {
-  const whose = ownerIn(key!.name) && ' of this keyOwner'
+function tooMany({ actor }: CallFrame, key: CallKey): Answer {
+  const whose = ownerIn(key.name) && ' of this keyOwner'
   return refusal(
     new TooManyKeysError(
       `${actor} has no room for more idempotency keys and sessions${whose}. Call again when older ones have expired, use one session for many calls, or return smaller results`,

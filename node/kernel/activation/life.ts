@@ -29,11 +29,11 @@
 export type Phase =
   /** The actor is not in memory. */
   | 'asleep'
-  /** Its newest records are looked up and read. */
+  /** The actor's newest records are looked up and read. */
   | 'loading'
-  /** Its log has a prepared transaction, whose primary is asked for the outcome (outcomes.ts). */
+  /** The log has a prepared transaction, whose primary is asked for the outcome (outcomes.ts). */
   | 'resolving'
-  /** It has no object, and stays in memory: it is halted, or is being copied. */
+  /** The actor stays in memory without an object, because it is halted or is being copied. */
   | 'idle'
   /** Calls that cannot get an object are answered, because the actor is halted or does not exist. */
   | 'answering'
@@ -46,14 +46,14 @@ export type Phase =
   | 'serving'
   /** Running calls return, and `onDeactivate` runs. */
   | 'stopping'
-  /** It is deleted. Its last sends are delivered, and its tombstone is written. */
+  /** The actor is deleted. Its last sends are delivered, and its tombstone is written. */
   | 'ending'
-  /** It writes a record, unless it can wake from the records that it has. */
+  /** Before it sleeps, the actor writes a record, unless it can wake from the records that it has. */
   | 'saving'
-  /** Its last records under this owner are acknowledged. */
+  /** The actor waits until its last records under this owner are acknowledged. */
   | 'handing over'
   | 'handed over'
-  /** It is halted by a bug of the runtime, until an admin call comes or its shard moves. No record says so. */
+  /** The actor is halted by a bug of the runtime, until an admin call comes or its shard moves. No record says so. */
   | 'broken'
 
 export interface Life {
@@ -81,10 +81,10 @@ export type LifeEvent =
   | 'passivate'
   | 'copy'
   | 'copied'
-  /** Its shard moves, or its peer closes. `hurry`: the grace period for running calls is over. */
+  /** The actor's shard moves, or its peer closes. `hurry`: the grace period for running calls is over. */
   | 'leave'
   | 'hurry'
-  /** This peer no longer owns its shard. */
+  /** This peer no longer owns the actor's shard. */
   | 'evict'
   /** The task of the current phase has ended. `failed`: a start has thrown, or the object is lost. */
   | 'done'
@@ -92,11 +92,11 @@ export type LifeEvent =
   /** A task or an effect has thrown, or an invariant of this actor is broken. */
   | 'broke'
 
-/** What the log and the mailbox have. It is read only once the log is loaded. */
+/** A summary of the log and the mailbox. Meaningful only once the log is loaded. */
 export interface Situation {
   /** `absent`: no record, or a tombstone. `provisional`: no call has succeeded yet. */
   readonly log: 'absent' | 'prepared' | 'provisional' | 'actor' | 'halted' | 'deleted'
-  /** What comes next. `answer`: a call that gets its answer without an object. */
+  /** The first call in the mailbox. `answer`: a call that gets its answer without an object. */
   readonly mailbox: 'empty' | 'call' | 'answer' | 'admin'
   readonly isSaved: boolean
 }
@@ -108,9 +108,9 @@ export type Effect =
   | 'kill'
   | 'interrupt'
   | 'copy'
-  /** Sends back all that waits: calls, copies, and those who wait for an object. */
+  /** Turns away all that waits for this owner: queued calls, copies, and callers of `wake`. */
   | 'redirect'
-  /** Answers the calls that its last sends cause, because the tombstone waits for those. */
+  /** Answers calls that stem from the deleted actor's last sends. The tombstone waits for those sends, so they would deadlock. */
   | 'callbacks'
 
 export interface Step {
@@ -172,7 +172,7 @@ function react(life: Life, event: LifeEvent, situation: Situation): Step {
   }
 }
 
-/** [nothing-after-hand-over] */
+/** Once the actor leaves, events only advance its stop and its hand-over [nothing-after-hand-over]. */
 function whileLeaving(life: Life, event: LifeEvent): Step {
   const isStopping = life.phase === 'stopping'
   if (event === 'done') return enter(life, isStopping ? 'handing over' : 'handed over')
@@ -182,7 +182,7 @@ function whileLeaving(life: Life, event: LifeEvent): Step {
   return stay(life, isStopping && event === 'hurry' ? 'interrupt' : 'redirect')
 }
 
-/** New work has arrived. It waits for the current phase's task, except for the record of `saving`. */
+/** New work has arrived. The work waits for the task of the current phase, unless that phase is `saving`. */
 function wake(life: Life, situation: Situation): Step {
   if (life.phase === 'asleep') return enter(life, 'loading')
   return life.phase === 'idle' || life.phase === 'saving' ? decide(life, situation) : stay(life)
@@ -198,7 +198,7 @@ function decide(life: Life, { log, mailbox, isSaved }: Situation): Step {
   if (mailbox === 'call' || (life.isDue && log !== 'absent' && log !== 'halted'))
     return enter(life, 'starting')
   const resting = { ...life, isDue: false }
-  // Sends to a halted actor come again and again, and each would load its state.
+  // Keep a halted actor in memory: sends to it come again and again, and each would load its state.
   if (life.copy !== 'none' || (log === 'halted' && life.phase !== 'saving')) return enter(resting, 'idle')
   return enter(resting, isSaved ? 'asleep' : 'saving') // [sleep-only-saved]
 }

@@ -8,7 +8,10 @@ import type { TypeInfo } from '../type/type-info.ts'
 import type { PendingCall, PendingCalls } from './pending-calls.ts'
 import type { HostServices } from './services.ts'
 
-/** The parts that answering needs, which works without an object. */
+/** The parts that need neither an object nor a log. */
+export type HostedActor = Pick<LiveActorInit, 'entry' | 'info' | 'services'>
+
+/** The parts that need a log, but no object. */
 export type ActorParts = Pick<LiveActorInit, 'entry' | 'info' | 'log' | 'journal' | 'services' | 'delegate'>
 
 export interface LiveActorInit {
@@ -21,16 +24,16 @@ export interface LiveActorInit {
   /** The activation's calls, which outlive this object. */
   readonly pending: PendingCalls
   readonly delegate: {
-    /** An admin call has its turn, and is back in the mailbox. */
+    /** An admin call has reached the front of the mailbox, and is queued again for the activation to carry out. */
     administer(call: PendingCall): void
-    /** The newest record ends the actor. */
+    /** The newest record deletes the actor. */
     deleted(): void
-    /** The log may have got a prepared entry, or lost it. */
+    /** The log may have gained or lost a prepared transaction. */
     preparedChanged(): void
-    /** Resolves when the participants have applied the decision in that record. */
+    /** Resolves when all participants have applied the commit that `record` decides. */
     delivered(record: number): Promise<void>
   }
-  /** Replaces the object, in the same executor, by a new one from the log. If that fails, it is lost. */
+  /** Replaces the object by a new one from the log, in the same executor. If that fails, the object counts as `lost`. */
   readonly renew: () => Promise<void>
   /** Reports that the object cannot be used any more. A new live actor replaces this one. */
   readonly lost: (cause: string) => void

@@ -1,68 +1,55 @@
-// A live actor has an object at its owner, for one incarnation and epoch. It takes its calls from pending-calls.ts, execution.ts
-// runs them, and output-gate.ts sends the answers. The rules are for all four.
+// A live actor has an object at its owner, for one incarnation and epoch. It takes its calls from pending-calls.ts,
+// execution.ts runs them, and output-gate.ts lets their answers leave.
 //
 // A call whose method returns no promise runs, and its record goes to the log, before `receive` returns, unless it has
 // to wait for its turn (turns.ts). `Later` marks what may take longer.
 //
 // - [one-write-at-a-time] Writes run one at a time, each on a draft of the state that the previous one left. The next
 //   one starts when the previous one has returned, not when its record is acknowledged.
-// - [durable-before-output] No result, error or outgoing call leaves before the state that it saw is acknowledged
-//   [output-gate]. A call without a record of its own asks a quorum to confirm that the journal was still unsealed after
-//   the call arrived. So a deposed host answers nothing.
 // - [retry-joins-call] A call that is running or waiting is never started again: a retry attaches to it. Otherwise it
 //   takes effect twice.
-// - [cache-unwritten-answers] An error, or a result without a change, is remembered until the caller has it. So a copy
-//   of the call cannot run after its caller had an answer. Only a passivated actor has these answers in a record. At a
-//   new owner the call may run again, on a state that it did not change.
 // - [cancel-when-nobody-waits] A call is cancelled when nobody waits for it any more: its callers have cancelled it, or
 //   their time is over. If it has not started, it never starts. If it runs, it gets a signal, and has its effect if it
 //   returns within a grace period. Otherwise it is dropped, so it cannot block its actor.
-// - [relaxed-only-to-caller] Under a relaxed policy a call may be answered before its record is written, as long as
-//   only its caller knows of it (checkpoints.ts). Whatever leaves to others waits as usual, and everything before it is
-//   written first.
-// - [failure-ends-one-call] Whatever fails while a call runs or is answered ends that call only, and the next one runs.
-//   The call ends with the error. If it has a record already, this live actor ends, and its successor has the answer
-//   from the log.
 // - [drain-before-leaving] An actor that has to leave begins no more writes, and answers reads until the running writes
 //   have returned. Reads then get `LAST_READS_MS`, after which they start again at the next owner.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
 import type { AlarmEntry } from '../../../checkpoint/records/task-queue.ts'
-import { invariant } from '../../../mesh/invariant.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
 import { outside } from '../../api/running-call.ts'
+import { registryOf } from '../../driver/mesh-handle.ts'
 import { sleep, within } from '../../ports/timing.ts'
-import { notFound, recreated, wasStopped } from '../call/call-errors.ts'
+import { recreated } from '../call/call-errors.ts'
 import type { Executor } from '../execute/executor.ts'
-import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
-import { errorAnswer, refusal } from '../messages/frames.ts'
-import { plainError, textOf } from '../messages/remote-error.ts'
+import { type Answer, type CallFrame, type Reply, refusal } from '../messages/frames.ts'
+import { textOf } from '../messages/remote-error.ts'
 import { MOVE_PAUSE_MS } from '../task-queue/limits.ts'
 import { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { isStandIn } from '../type/actor-entry.ts'
 import { DELETE, RESTORE } from '../type/reserved.ts'
-import { checkMethod } from '../type/type-info.ts'
-import { isStoppedFor, mayCreate, ownSenderOf } from './absent.ts'
-import { type ActorModule, type Companion, type CompanionType, systemMethodOf } from './actor-module.ts'
-import { AnsweredCalls, rememberedAnswer, storedError } from './answered-calls.ts'
+import { createsAnother, ifUnknownMethod, ownSenderOf, refusalWhileProvisional } from './absent.ts'
+import type { ActorModule, Companion, CompanionType } from './actor-module.ts'
+import { AnsweredCalls } from './answered-calls.ts'
 import { tooManyAnswers } from './backlog.ts'
 import type { Branch } from './branch.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
 import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from './drain.ts'
 import { EnteredCalls } from './entered-calls.ts'
-import { Execution, type Later } from './execution.ts'
-import type { Hook, HookControl } from './hooks.ts'
-import { answerByKey, ifNoRoom } from './keyed-calls.ts'
+import { Execution, type ExecutionInit, type Later } from './execution.ts'
+import { type Hook, type HookControl, runHook } from './hooks.ts'
+import { answerByKey } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
-import { OutputGate, once } from './output-gate.ts'
-import { mayOvertake, Overtaking } from './overtaking.ts'
-import { MOVING, type PendingCall, type PendingCalls, TOO_LATE } from './pending-calls.ts'
-import { answerToRerun, withFirstKey } from './reruns.ts'
+import { mayOvertake, Overtaking } from './mailbox.ts'
+import { OutputGate } from './output-gate.ts'
+import { MOVING, type PendingCall, type PendingCalls, type RunningCall, TOO_LATE } from './pending-calls.ts'
+import { answersRepeat } from './reruns.ts'
 import { isSuspect, registerSuspect } from './suspects.ts'
-import { endOf, isAdminCall } from './system-calls.ts'
+import { deletionOf, isAdminCall } from './system-calls.ts'
 import { Transactions } from './transactions.ts'
 
-/** Sends and alarms have no time limit. A restore waits this long for a method, and then interrupts it. */
+/** A restore waits this long for a running method, and then interrupts it. A send or an alarm has no time limit of its own. */
 const HANGING_MS = 10_000
 
 const INTERRUPTED: Answer = { kind: 'lost', why: 'the actor is moving' }
@@ -79,7 +66,7 @@ const STAGES = [
   /** Only reads begin, until the last write returns [drain-before-leaving]. */
   'draining',
   'stopped',
-  /** What still runs has no effect [dropped-object-is-silent]. */
+  /** Methods that still run have no effect [dropped-object-is-silent]. */
   'discarded',
 ] as const
 type Stage = (typeof STAGES)[number]
@@ -88,13 +75,13 @@ export class LiveActor {
   readonly log: ActorLog
   readonly taskQueue: TaskQueueRunner
   companions = NO_COMPANIONS
-  /** Its thread computes for a call that was given up, and would not get to `onDeactivate`. */
+  /** The object's thread still computes for a call that was given up, so `onDeactivate` would never get to run. */
   isBlocked = false
   readonly #init: LiveActorInit
-  readonly #modules: readonly ActorModule[]
+  /** `#init`, and what this object adds for its helpers. */
+  readonly #parts: ExecutionInit
   readonly #pending: PendingCalls
   readonly #gate: OutputGate
-  readonly #answeredCalls: AnsweredCalls
   readonly #execution: Execution
   /** Made on demand. */
   #companionsByType: Map<CompanionType, Companion> | undefined
@@ -104,32 +91,31 @@ export class LiveActor {
   #stage: Stage = 'starting'
   /** `taken` while work runs in a turn, or waits for the event loop. */
   #turn: 'taken' | 'free' = 'free'
-  /** Called whenever a method has returned. */
+  /** Set by `#until`, and called whenever a method has returned. */
   #returned: (() => void) | undefined
-  /** Work of companions that needs a turn. It alternates with the calls. Made on demand. */
-  #between: (() => Promise<void>)[] | undefined
+  /** Work that needs a turn but is no call, such as that of companions. It takes turns with the calls. Made on demand. */
+  #otherWork: (() => Promise<void>)[] | undefined
   #lastTurn: 'call' | 'between' = 'call'
-  /** The call that goes on from a checkpoint, until it has its turn. */
+  /** The call that continues from a checkpoint, until it has had its turn. */
   #resumed: PendingCall | undefined
 
   constructor(init: LiveActorInit, modules: readonly ActorModule[]) {
     this.#init = init
-    this.#modules = modules
     this.log = init.log
     this.#pending = init.pending
     this.#gate = new OutputGate(init)
-    this.#answeredCalls = new AnsweredCalls(init, this.#gate)
     this.taskQueue = new TaskQueueRunner(
       init,
       (frame, alarm) => this.#runAlarm(frame, alarm),
       this,
       () => init.delegate.deleted(),
     )
-    this.#execution = new Execution({
+    this.#parts = {
       ...init,
       modules,
       taskQueue: this.taskQueue,
-      answeredCalls: this.#answeredCalls,
+      answeredCalls: new AnsweredCalls(init, this.#gate),
+      recordOwn: (...change) => this.#execution.recordOwn(...change),
       entered: () => this.#entered,
       isMoving: () => this.#stage === 'draining' || this.#shardDrain !== undefined,
       parked: () => this.#leaveParked(),
@@ -142,7 +128,8 @@ export class LiveActor {
       stateChanged: () => {
         for (const companion of this.companions) companion.stateChanged?.()
       },
-    })
+    }
+    this.#execution = new Execution(this.#parts)
     this.makeNeededCompanions(true)
   }
 
@@ -158,10 +145,8 @@ export class LiveActor {
 
   get #transactions(): Transactions {
     this.#knownTransactions ??= new Transactions({
-      ...this.#init,
+      ...this.#parts,
       execution: this.#execution,
-      taskQueue: this.taskQueue,
-      gate: this.#gate,
       run: (call) => outside(() => this.#run(call)),
       pump: () => this.pump(),
       isActive: () => this.#isActive,
@@ -184,7 +169,7 @@ export class LiveActor {
     return this.#knownTransactions?.branch
   }
 
-  /** The companion of that type. It is made if the actor has none yet. */
+  /** Returns the actor's companion of this type, and makes it if there is none yet. */
   companion<Made extends Companion>(type: CompanionType<Made>, cameWithObject = false): Made {
     const known = this.#companionsByType?.get(type)
     if (known !== undefined) return known as Made
@@ -209,7 +194,7 @@ export class LiveActor {
   }
 
   makeNeededCompanions(cameWithObject = false): void {
-    for (const { companion: type } of this.#modules)
+    for (const { companion: type } of this.#parts.modules)
       if (type?.isNeeded?.(this.#init)) this.companion(type, cameWithObject)
   }
 
@@ -227,7 +212,7 @@ export class LiveActor {
     return Promise.all(this.companions.map((companion) => companion.finish?.()))
   }
 
-  /** Never goes back: a drain may end after its object was discarded. */
+  /** The stage never goes back, because `drain` may resume after its object was discarded. */
   #advance(stage: Stage): void {
     if (STAGES.indexOf(stage) > STAGES.indexOf(this.#stage)) this.#stage = stage
   }
@@ -251,9 +236,8 @@ export class LiveActor {
     return this.#execution.isSpoiled
   }
 
-  /** Runs a hook if the class has it, and records its change. */
   runHook(hook: Hook, control: HookControl): Promise<void> {
-    return this.#execution.runHook(hook, control)
+    return runHook(this.#parts, hook, control)
   }
 
   /** The running reads, and the running work of companions. */
@@ -263,36 +247,36 @@ export class LiveActor {
     return [...reads, ...this.companions.flatMap(({ running = [] }) => running)]
   }
 
-  /** Whether the object can still be read. */
   get isReadable(): boolean {
     return this.#isActive && !this.isSpoiled
   }
 
-  /** A move now would interrupt a long call, or the work of a companion. */
+  /** Whether a move now would interrupt a long call, or the work of a companion. */
   get isBusy(): boolean {
     if (this.hasRunningCompanion) return true
     const since = this.#init.services.clock.now() - LONG_CALL_MS
-    return this.#pending.running().some((call) => call.runsSince! < since)
+    return this.#pending.running().some((call) => call.runsSince < since)
   }
 
-  /** Waiting calls may never get their turn: a spoiled object has to be replaced first, or a method has run for long. */
+  /** Whether queued calls may never get their turn: a spoiled object has to be replaced first, or a method has run for long. */
   get mayHang(): boolean {
     const now = this.#init.services.clock.now()
     return this.isSpoiled || now - (this.#pending.turn?.runsSince ?? now) >= HANGING_MS
   }
 
-  /** Whether the actor has been idle since `time`. Pending alarms do not count, because they wake it. */
+  /** Whether the actor has been idle since `time`. Future alarms do not count, because they wake a sleeping actor. */
   isIdleSince(time: number, isUrgent = false): boolean {
     if (this.#knownEntered?.finisher.isQuiet === false) return false
     const isBusy = this.#pending.size > 0 || this.#execution.running > 0 || this.#turn === 'taken'
     return this.#pending.usedAt <= time && !isBusy && this.taskQueue.isQuiet(isUrgent)
   }
 
-  /** Starts serving, queued calls first. All earlier records are written, or about to be. */
+  /** Starts serving: first the calls that were left half done, then those that were queued while the actor had no object. */
   serve(): void {
     const pending = this.#pending
     this.#gate.begin()
     invariant(this.#stage === 'starting', '[one-object]: an object begins to serve only once')
+    invariant(this.log.taskQueue.prepared === undefined, '[prepared-state-stays]')
     this.#advance('serving')
     pending.touch()
     const waiting = pending.takeAll()
@@ -300,14 +284,14 @@ export class LiveActor {
       ({ progress, isInterrupted }) => (!isInterrupted && progress && pending.find(progress.call)) || [],
     )
     for (const call of retries) this.#recheck(call)
-    // Unfinished calls have called other actors, so they run first, on the same state [enqueued-call-finishes].
+    // Half-done calls have called other actors, so they run first, on the state that they saw [enqueued-call-finishes].
     if (this.log.taskQueue.callCount > 0) this.#entered.finisher.resume()
     for (const call of waiting) if (!retries.includes(call)) this.#recheck(call)
     this.taskQueue.start()
-    if (!this.log.taskQueue.hasOnlyAlarms) pending.owner.used?.() // Runs and deliveries have a weight.
+    if (!this.log.taskQueue.hasOnlyAlarms) pending.owner.used?.() // Workflows and sends take memory, so weigh the actor again.
   }
 
-  /** The call was queued before deduplication was possible [recheck-queued-calls]. An earlier one may have ended this object. */
+  /** Deduplicates a call that was queued without an object [recheck-queued-calls]. An earlier call may have ended this object. */
   #recheck(call: PendingCall): void {
     const pending = this.#pending
     const reply: Reply = (answer) => pending.answer(call, answer)
@@ -323,9 +307,9 @@ export class LiveActor {
     if (refused !== undefined) return resumedBy(refused)
     const isOwn = ownSenderOf(frame) === this.#init.entry.incarnation
     const alarm = isOwn ? this.log.taskQueue.alarmList.find(({ n }) => n === frame.id.n) : undefined
-    const call = this.#pending.add(frame, resumedBy, alarm, true)
-    call?.replies.clear()
-    this.#accept(call && this.#prefer(call, resumedBy))
+    const call = this.#pending.insert(frame, resumedBy, alarm)
+    call.replies.clear()
+    this.#accept(this.#prefer(call, resumedBy))
   }
 
   #prefer(call: PendingCall, resumedBy: Reply): PendingCall {
@@ -334,12 +318,12 @@ export class LiveActor {
     return call
   }
 
-  /** [call-moves-at-checkpoint]. In a hashed shard, the call keeps its turn until all actors leave. */
+  /** Ends a drain that only a parked call holds up [call-moves-at-checkpoint]. Before the drain, that call keeps its turn. */
   #leaveParked(): void {
     if (this.#stage === 'draining' && this.#pending.turn?.isParked) this.giveUp(MOVING, INTERRUPTED)
   }
 
-  /** For a call that neither waits nor runs here yet. */
+  /** Takes a new call. The caller has made sure, by `PendingCalls.attach`, that the call is not pending yet. */
   receive(frame: CallFrame, reply: Reply): void {
     if (!this.#answersAtOnce(frame, reply)) this.#accept(this.#pending.add(frame, reply))
   }
@@ -352,9 +336,9 @@ export class LiveActor {
       const inTurn = (): Promise<void> => work(false).then(resolve, reject)
       this.#takeTurn(inTurn)
       this.#overtaking?.add({
-        isWaiting: () => this.#between!.includes(inTurn),
+        isWaiting: () => this.#otherWork?.includes(inTurn) === true,
         overtake: () => {
-          this.#between = this.#between!.filter((other) => other !== inTurn)
+          this.#otherWork = this.#otherWork?.filter((other) => other !== inTurn)
           work(true).then(resolve, reject)
         },
       })
@@ -366,8 +350,8 @@ export class LiveActor {
   }
 
   #takeTurn(work: () => Promise<void>): void {
-    this.#between ??= []
-    this.#between.push(work)
+    this.#otherWork ??= []
+    this.#otherWork.push(work)
     this.pump()
   }
 
@@ -378,7 +362,7 @@ export class LiveActor {
       if (call.alarm !== undefined || isFromTaskQueue(call.frame.id)) this.#pending.answer(call, MOVING)
   }
 
-  /** For an object in which nothing runs any more. */
+  /** Ends an object in which nothing runs any more. */
   end(): void {
     this.#advance('stopped')
     this.taskQueue.stop()
@@ -396,8 +380,7 @@ export class LiveActor {
     await this.#until(() => this.#execution.writing === 0)
     this.#advance('stopped')
     const over = this.#until(() => this.#execution.running === 0)
-    const leftMs = ({ runsSince }: PendingCall): number =>
-      this.#shardDrain?.leftForRead(runsSince!) ?? LAST_READS_MS
+    const leftMs = ({ runsSince }: RunningCall) => this.#shardDrain?.leftForRead(runsSince) ?? LAST_READS_MS
     const graceMs = this.#pending.running().reduce((most, call) => Math.max(most, leftMs(call)), 0)
     await within(this.#init.services.clock, over, graceMs, undefined)
     this.#pending.interrupt('the actor is moving')
@@ -412,10 +395,7 @@ export class LiveActor {
     })
   }
 
-  /**
-   * Discards what runs here: it can make no calls, and nobody waits for it. Earlier records stay in the log. `begun`
-   * answers the callers of running methods.
-   */
+  /** Discards the object: its methods make no more calls or records. `begun` answers running calls, `answer` the others. */
   abandon(answer: Answer, begun = answer, isLost = false): void {
     this.giveUp(answer, begun, isLost)
     this.executor.end()
@@ -434,14 +414,14 @@ export class LiveActor {
     this.#knownTransactions?.stop()
     this.executor.notify(true)
     this.#returned?.()
-    for (const work of this.#between?.splice(0) ?? []) void work() // Lets the work see that this object is over.
+    for (const work of this.#otherWork?.splice(0) ?? []) void work() // Run the waiting work, so that it sees the end and settles.
   }
 
-  /** True if the call was answered before, or is refused. */
+  /** True if `reply` gets an answer without a run: the call was answered before, or is refused. */
   #answersAtOnce(frame: CallFrame, reply: Reply): boolean {
-    this.#answeredCalls.raise(frame)
-    if (this.#answeredCalls.answer(frame, reply)) return true
-    // Only in its turn can a nested call be told from a misuse of its key [rerun-finds-first-call].
+    this.#parts.answeredCalls.raise(frame)
+    if (this.#parts.answeredCalls.answer(frame, reply)) return true
+    // A nested call's key is looked up in its turn. Only there can a rerun be told from a misuse [rerun-finds-first-call].
     if (frame.key && frame.id.path === '' && answerByKey(this.#init, this.#gate, frame, frame.key, reply))
       return true
     const refused = this.#refusalOf(frame)
@@ -450,27 +430,21 @@ export class LiveActor {
   }
 
   #refusalOf(frame: CallFrame): Answer | undefined {
-    const { info } = this.#init
-    const { method, system, alarm } = frame
-    try {
-      if (!systemMethodOf(this.#modules, frame))
-        checkMethod(info, method, system ? 'system' : alarm ? 'alarm' : 'call')
-    } catch (error) {
-      return errorAnswer(error)
-    }
+    const unknown = ifUnknownMethod(this.#parts, frame)
+    if (unknown !== undefined) return unknown
     const { key, incarnation } = this.#init.entry
     if ((frame.incarnation ?? ownSenderOf(frame) ?? incarnation) !== incarnation)
       return refusal(recreated(key))
     return this.#mayBegin(frame) ? undefined : MOVING
   }
 
-  /** [drain-before-leaving] */
+  /** Whether the stage lets the call begin. During a drain, only reads do [drain-before-leaving]. */
   #mayBegin(frame: CallFrame, alarm?: AlarmEntry): boolean {
-    if (this.branch?.has(frame)) return true // The move waits for its end.
+    if (this.branch?.has(frame)) return true // A move waits for the transaction, which needs this call.
     return this.#stage === 'serving' || (this.#stage === 'draining' && this.#runsBeside(frame, alarm))
   }
 
-  /** Such a call may run at the same time as others: it only reads, and no fields that a write may have half changed. */
+  /** Whether the call needs no turn: it only reads, and sees no fields that a running write may have half changed. */
   #runsBeside(frame: CallFrame, alarm: AlarmEntry | undefined): boolean {
     return !this.#init.info.ownState && this.#isPlainRead(frame, alarm)
   }
@@ -480,10 +454,7 @@ export class LiveActor {
     return readOnly.has(method) && !alarm && !transaction && !transactions.has(method)
   }
 
-  /**
-   * An alarm runs like a call, but has no caller that retries it: the task queue has it until there is a record of its
-   * run.
-   */
+  /** An alarm runs like a call, but no caller retries it: it stays in the task queue until its run has a record. */
   async #runAlarm(frame: CallFrame, alarm: AlarmEntry): Promise<Answer> {
     const { entry, info, services } = this.#init
     const elsewhere = services.elsewhere.moveFor(entry, info, frame.method)
@@ -493,12 +464,12 @@ export class LiveActor {
     }
     return new Promise((reply) => {
       if (!this.#mayBegin(frame, alarm)) reply(MOVING)
-      // The actor may have resumed it from a checkpoint.
-      else if (!this.#pending.attach(frame, reply)) this.#accept(this.#pending.add(frame, reply, alarm))
+      // The alarm is pending already if the actor has resumed it from a checkpoint.
+      else if (!this.#pending.attach(frame, reply)) this.#accept(this.#pending.insert(frame, reply, alarm))
     })
   }
 
-  /** Undefined: the mailbox had no room for the call. */
+  /** Starts a read, or queues any other call. `call` is undefined if the mailbox had no room. */
   #accept(call: PendingCall | undefined): void {
     if (call === undefined) return
     outside(() => {
@@ -528,7 +499,7 @@ export class LiveActor {
     else this.#pending.answer(call, MOVING)
   }
 
-  /** A read needs a turn like any call, but waits for no write. */
+  /** A read waits for a slice of the event loop like any call (turns.ts), but not for the actor's writes. */
   #read(call: PendingCall): void {
     const { turns, clock } = this.#init.services
     if (this.#execution.writing === 0 && this.#shardDrain?.holds(call.frame))
@@ -539,13 +510,13 @@ export class LiveActor {
         this.#pending.answer(call, TOO_LATE) // [cancel-when-nobody-waits]
       else void turns.run(() => this.#run(call))
     }
-    // It may come before any later transaction, so it waits only for this one [reads-wait-for-outcome].
+    // Wait only for this transaction [reads-wait-for-outcome]. The read is concurrent with later ones, and may precede them.
     if (this.branch?.isVoting) void this.branch.ended.then(() => turns.wait(go))
     else if (turns.isFree) void turns.run(() => this.#run(call))
     else turns.wait(go)
   }
 
-  /** Runs waiting calls, at once as long as no method returns a promise and the host has time. */
+  /** Runs queued calls until a method returns a promise, or the slice is used up. `hasTurn`: `turns.wait` has just ended. */
   pump(hasTurn = false): void {
     if (this.#turn === 'taken') return
     this.#turn = 'taken'
@@ -561,7 +532,7 @@ export class LiveActor {
       later.then(
         () => this.#goOn(false),
         () => {
-          this.#turn = 'free' // the actor ends here, or is being replaced
+          this.#turn = 'free' // The actor ends here, or its object is being replaced.
         },
       )
     else if (this.#hasWork) {
@@ -571,18 +542,19 @@ export class LiveActor {
   }
 
   #goOn(hasTurn: boolean): void {
+    invariant(this.#turn === 'taken', '[one-write-at-a-time]: a turn ends only once')
     this.#turn = 'free'
     this.pump(hasTurn)
   }
 
   get #hasWork(): boolean {
     // The calls of an object that was given up belong to its successor [dropped-object-is-silent].
-    return this.#hasCalls || (!this.#isOver && (this.#between?.length ?? 0) > 0)
+    return this.#hasCalls || (!this.#isOver && (this.#otherWork?.length ?? 0) > 0)
   }
 
   get #hasCalls(): boolean {
     const hasAny = this.#pending.queued > 0 && this.#isServing && !isEnding(this.log)
-    return hasAny && (!this.#holdsSome || this.#unheld !== undefined)
+    return hasAny && (!this.#holdsSome || this.#firstUnheld !== undefined)
   }
 
   get #holdsSome(): boolean {
@@ -593,23 +565,23 @@ export class LiveActor {
     const { drains, mesh } = this.#init.services
     const { entry } = this.#init
     if (drains.size === 0 || isStandIn(entry)) return undefined // No move waits for a stand-in.
-    return drains.get(tenureKey(mesh.registry!.shards.keyOf(entry.key), entry.epoch))
+    return drains.get(tenureKey(registryOf(mesh).shards.keyOf(entry.key), entry.epoch))
   }
 
-  /** No call, transaction or companion comes between a checkpoint and the rest of its method, and no drain holds that back. */
+  /** Whether `#resumed` runs next. No other work, and no drain, may come between a checkpoint and the rest of its method. */
   get #resumesNext(): boolean {
     return this.#resumed?.isQueued === true && !this.#knownTransactions?.holds(this.#resumed.frame)
   }
 
-  /** The next call while some are held. In a drain, none overtakes the call for which a provisional actor was made. */
-  get #unheld(): PendingCall | undefined {
+  /** The next call while a drain or a transaction holds some back. In a drain, none overtakes a creating call. */
+  get #firstUnheld(): PendingCall | undefined {
     if (this.#resumesNext) return this.#resumed
     if (!this.#holdsSome) return undefined
     const [drain, { first, waiting }] = [this.#shardDrain, this.#pending]
     const mayPass = ({ frame }: PendingCall): boolean => !this.#knownTransactions?.holds(frame)
     const isFree = (call: PendingCall): boolean => mayPass(call) && !drain?.holds(call.frame)
     const call = first && isFree(first) ? first : Iterator.from(waiting).find(isFree)
-    return call && drain && this.log.absence === 'provisional' && mayPass(first!) ? first : call
+    return call && first && drain && this.log.absence === 'provisional' && mayPass(first) ? first : call
   }
 
   #next(): Later {
@@ -625,17 +597,17 @@ export class LiveActor {
 
   #nextTurn(): Later {
     const isForCall = this.#lastTurn === 'between' || this.#resumesNext
-    const between = isForCall && this.#hasCalls ? undefined : this.#between?.shift()
+    const between = isForCall && this.#hasCalls ? undefined : this.#otherWork?.shift()
     this.#lastTurn = between === undefined ? 'call' : 'between'
     if (between !== undefined) return between()
-    if (this.#isMadeForAnother) this.#execution.recordOwn(undefined, endOf(this.log), `${DELETE} `)
-    const call = this.#hasCalls ? this.#pending.next(this.#unheld) : undefined
+    if (this.#isMadeForAnother) this.#execution.recordOwn(undefined, deletionOf(this.log), `${DELETE} `)
+    const call = this.#hasCalls ? this.#pending.next(this.#firstUnheld) : undefined
     if (call === undefined) return undefined
     if (call === this.#resumed) this.#resumed = undefined
     // Skip calls whose callers have given up, so that a backlog clears quickly.
-    // Alarms are not in the table of calls, although the actor may be its own caller there.
+    // An alarm is not in the call table, where its ID could be taken for that of an expired send of the actor to itself.
     const isExpired =
-      call.alarm === undefined && !call.resumedBy && this.#answeredCalls.isExpired(call.frame.id)
+      call.alarm === undefined && !call.resumedBy && this.#parts.answeredCalls.isExpired(call.frame.id)
     if (isExpired || this.#init.services.clock.now() > call.deadline) {
       this.#pending.answer(call, TOO_LATE)
       return undefined
@@ -644,35 +616,15 @@ export class LiveActor {
     return this.#run(call) // [one-write-at-a-time], [own-state-is-exclusive]
   }
 
-  /** True if a call that has its turn must not run. Another run of the same work may have ended while it waited. */
+  /** True if a call that has its turn is answered without running: it is a repeat, lacks room, or has to wait for another. */
   #answersInTurn(call: PendingCall, reply: Reply): boolean {
-    const { log, entry, info, services } = this.#init
-    const answerWith = (answer: Answer): true => {
-      this.#gate.answer(answer, once(this.#gate.confirmed(log.sequence)), reply)
+    if (answersRepeat(this.#parts, call, reply)) return true
+    const { frame, alarm } = call
+    if (this.#execution.lacksRoomFor(call)) {
+      this.#gate.answerConfirmed(tooManyAnswers(frame), reply)
       return true
     }
-    if (call.frame.id.path !== '') {
-      const error = storedError(log, call.frame)
-      if (error !== undefined) this.#entered.withdrawLetter(call.frame)
-      // The first call may be a transaction whose participants lack their parts [decision-stays-until-applied].
-      if (!error && log.taskQueue.hasCommits && this.#answeredCalls.answer(call.frame, reply)) return true
-      const known = error ?? rememberedAnswer(log, call.frame)?.answer
-      if (known !== undefined) return answerWith(known)
-      const toRerun = info.readOnly.has(call.frame.method) ? undefined : answerToRerun(log, call.frame)
-      if (toRerun?.kind === 'error')
-        services.warn(entry, `a repeat of ${call.frame.method} is refused`, plainError(toRerun.error))
-      if (toRerun !== undefined) return answerWith(toRerun)
-      call.frame = withFirstKey(log, call.frame)
-    }
-    const { frame } = call
-    if (frame.key !== undefined) {
-      if (answerByKey(this.#init, this.#gate, frame, frame.key, reply)) return true // [keyed-write-once]
-      const refused = this.#entered.entryOf(frame) ? undefined : ifNoRoom(this.#init, frame, frame.key)
-      if (refused !== undefined) return answerWith(refused)
-    }
-    if (this.#execution.lacksRoomFor(call)) return answerWith(tooManyAnswers(frame))
-    const mayUndo =
-      log.taskQueue.callCount > 0 && call.alarm === undefined && (frame.ofStep || isSend(frame.id))
+    const mayUndo = this.log.taskQueue.callCount > 0 && !alarm && (frame.ofStep || isSend(frame.id))
     const why = mayUndo || isFromTaskQueue(frame.id) ? this.#entered.obstacleOf(frame) : undefined
     if (why !== undefined) reply({ kind: 'retry', why })
     return why !== undefined
@@ -683,10 +635,11 @@ export class LiveActor {
     if (this.#answersInTurn(call, reply)) return undefined
     const { frame } = call
     if (isAdminCall(frame) && frame.method !== RESTORE) return void this.#makeWayFor(call)
-    const absent = this.log.absence === 'provisional' && this.#refusalWhileProvisional(frame)
-    if (absent)
-      return void this.#gate.answer(refusal(absent), once(this.#gate.confirmed(this.log.sequence)), reply)
-    if (this.#answeredCalls.isInTurn(call.frame))
+    // A transaction sees its own creation of the actor.
+    const isProvisional = this.log.absence === 'provisional' && !this.branch?.has(frame)
+    const absent = isProvisional && refusalWhileProvisional(this.#init, frame)
+    if (absent) return void this.#gate.answerConfirmed(refusal(absent), reply)
+    if (this.#parts.answeredCalls.isInTurn(call.frame))
       return isSuspect(this.#init, call) ? this.#runSuspect(call) : this.#execution.run(call)
     this.#pending.answer(call, { kind: 'retry', why: 'the send before it has not taken effect' })
     return undefined
@@ -698,26 +651,11 @@ export class LiveActor {
     this.#init.delegate.administer(adminCall)
   }
 
-  /**
-   * Undefined if a provisional actor may run the call. Its creating call may be waiting for a read of it
-   * ([only-creators-create]).
-   */
-  #refusalWhileProvisional(frame: CallFrame): Error | undefined {
-    const { info } = this.#init
-    if (isAdminCall(frame) || this.branch?.has(frame)) return undefined // A transaction sees its own creation.
-    if (isStoppedFor(this.log, frame)) return wasStopped(frame.actor)
-    if (frame.transaction || mayCreate(info, frame)) return undefined
-    const mayRead = info.readOnly.has(frame.method) && (info.hasStandIns || frame.chain.includes(frame.actor))
-    return mayRead && !frame.mustExist ? undefined : notFound(frame.actor, info.creates)
-  }
-
-  /** A provisional actor's creating call is gone, and the next one brings other constructor arguments. */
+  /** Whether the call for which this provisional actor was made is gone, and the next call brings other constructor arguments. */
   get #isMadeForAnother(): boolean {
-    const { absence, taskQueue, init } = this.log
+    const { absence, taskQueue } = this.log
     if (absence !== 'provisional' || taskQueue.callCount > 0 || !this.#hasCalls) return false
-    const { frame } = this.#pending.first!
-    const isAlike = init && frame.init ? Buffer.compare(init, frame.init) === 0 : init === frame.init
-    return !isAlike && mayCreate(this.#init.info, frame)
+    return createsAnother(this.#init, must(this.#pending.first, 'the first queued call'))
   }
 
   async #runSuspect(call: PendingCall): Promise<void> {

@@ -6,8 +6,14 @@
 // - [shed-largest-caller] If the mailbox is full, the caller with most waiting calls loses its newest one, to make room
 //   for another caller.
 
+import { invariant } from '../../../mesh/invariant.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Debounce } from '../../ports/timing.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import { LONG_CALL_MS } from './drain.ts'
+
 export class Mailbox<Call> {
-  /** In the order of their turns, each with at least one waiting call. Made on demand: a host has many idle actors. */
+  /** The callers in the order of their turns, each with at least one call. Made on demand: a host has many idle actors. */
   #callers: Map<string, Call[]> | undefined
   #size = 0
 
@@ -39,6 +45,7 @@ export class Mailbox<Call> {
   shift(): Call | undefined {
     if (this.#callers === undefined) return undefined
     for (const [caller, waiting] of this.#callers) {
+      invariant(waiting.length > 0, 'a mailbox lists only callers with waiting calls')
       this.#size--
       const call = waiting.shift() // [fifo-per-caller]
       this.#callers.delete(caller)
@@ -56,11 +63,11 @@ export class Mailbox<Call> {
     if (index < 0) return false
     this.#size--
     waiting.splice(index, 1)
-    if (waiting.length === 0) this.#callers!.delete(caller)
+    if (waiting.length === 0) this.#callers?.delete(caller)
     return true
   }
 
-  /** Sheds the newest call of the largest caller. Undefined if this caller would then be the largest. */
+  /** Sheds the newest call of the caller with most calls. Undefined if `caller`, with one more call, would have as many. */
   giveWay(caller: string): Call | undefined {
     let most: Call[] = []
     for (const waiting of this.#callers?.values() ?? []) if (waiting.length > most.length) most = waiting
@@ -75,5 +82,38 @@ export class Mailbox<Call> {
     const all: Call[] = []
     for (let call = this.shift(); call !== undefined; call = this.shift()) all.push(call)
     return all
+  }
+}
+
+/** Whether reads of the class may overtake. Their second object would lack what `onActivate` sets, and what is `volatile`. */
+export const mayOvertake = ({ ownState, isolation, hooks, volatile }: TypeInfo): boolean =>
+  ownState && isolation !== undefined && !hooks.has('onActivate') && volatile.size === 0
+
+interface WaitingRead {
+  /** False once the read has had its turn, or was answered. */
+  readonly isWaiting: () => boolean
+  readonly overtake: () => void
+}
+
+/**
+ * The reads of a class with `getState` wait in the mailbox [own-state-is-exclusive], which may take hours. If the class has a
+ * thread, they overtake a long method instead, and run on a second object (workers/reader.ts).
+ */
+export class Overtaking {
+  readonly #look: Debounce
+  #reads: WaitingRead[] = []
+
+  /** `isHeldUp`: a long method has the turn. */
+  constructor(clock: Clock, isHeldUp: () => boolean) {
+    this.#look = new Debounce(clock, LONG_CALL_MS, () => {
+      this.#reads = this.#reads.filter(({ isWaiting }) => isWaiting())
+      if (isHeldUp()) for (const { overtake } of this.#reads.splice(0)) overtake()
+      else if (this.#reads.length > 0) this.#look.ask()
+    })
+  }
+
+  add(read: WaitingRead): void {
+    this.#reads.push(read)
+    this.#look.ask()
   }
 }

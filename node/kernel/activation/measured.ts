@@ -17,7 +17,7 @@ type ActorHere = ActorName & { readonly peer: string }
 /** How a method failed: it threw, or its executor was lost. */
 type Failure = ErrorFrame | 'INTERRUPTED'
 
-/** An actor that is hosted here. */
+/** The labels of an actor that `peer` hosts, for the diagnostics channels. */
 export const actorHere = ({ key }: ActorEntry, peer: string): ActorHere => ({
   peer,
   type: typeOfActor(key),
@@ -28,7 +28,7 @@ const failureOf = (outcome: Outcome): Failure | undefined => ('error' in outcome
 
 /** Measures the calls and alarms of one live actor. */
 export class RunMeter {
-  /** Listeners compare these labels, which is fastest for identical string instances. */
+  /** Made once, because listeners compare the labels, which is fastest for identical string instances. */
   readonly #labels: ActorHere
   readonly #clock: Clock
 

@@ -16,33 +16,33 @@ import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import type { Decision, PreparedEntry } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { outside } from '../../api/running-call.ts'
+import { registryOf } from '../../driver/mesh-handle.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { type Answer, type CallFrame, errorAnswer } from '../messages/frames.ts'
 import { NO, type Step, step, type Vote, YES } from '../messages/transaction-frames.ts'
 import { newestOf, restore } from '../storage/read/restore.ts'
 import { VOTING_MS } from '../transaction/limits.ts'
+import { absenceOf } from './absent.ts'
 import type { ActivationLog } from './activation-log.ts'
 import type { Branch } from './branch.ts'
 import { MOVING } from './pending-calls.ts'
 import type { HostServices } from './services.ts'
 
-/** Usually the decision comes long before the first question. */
+/** The pauses between attempts to reach a primary or a participant. Usually the decision comes before the first pause is over. */
 const ASK_FIRST_MS = 100
 const ASK_MOST_MS = 1000
 
-/** Until a delivered decision is out of the records, the next owner would start the actor and tell its participants again. */
+/** A `delivered` record is written after this long at most. Without it, the next owner would tell the participants again. */
 const FORGET_MS = 1000
 
-/** Changes whenever the name gets another actor, or loses it. */
-export const absenceOf = (log: ActorLog | undefined): string => `${log?.incarnation ?? 0} ${log?.absence}`
-
-/** What has become of the attempt. Rejects if neither its primary nor the primary's log can be reached. */
+/** Finds out whether a prepared attempt has committed. Rejects if neither its primary nor the primary's log can be reached. */
 export async function outcomeOf(services: HostServices, { primary, attempt }: PreparedEntry): Promise<Vote> {
   const { mesh, reader, coordinator } = services
-  if (mesh.registry!.shards.of(primary)?.owner === null) {
+  if (registryOf(mesh).shards.of(primary)?.owner === null) {
     await mesh.catchUp(VOTING_MS) // [ownerless-log-is-final]
-    const shard = mesh.registry!.shards.of(primary)
+    const shard = registryOf(mesh).shards.of(primary)
     if (shard?.owner === null) {
       const newest = await newestOf(reader, primary, shard.segments, shard)
       return outcomeIn(newest && (await restore(services, primary, newest)), attempt)
@@ -67,9 +67,9 @@ type Doubt = PromiseWithResolvers<void> & { timer?: { cancel(): void } }
 export class Outcomes {
   readonly #owner: OutcomesOwner
   readonly #services: HostServices
-  /** By the sequence number of their record. */
+  /** The decisions that are being delivered, by the sequence number of their record. */
   readonly #deliveries = new Map<number, Promise<void>>()
-  /** Defined while the primary is being asked. */
+  /** Defined while this participant is in doubt, and asks the primary. */
   #doubt: Doubt | undefined
 
   constructor(owner: OutcomesOwner, services: HostServices) {
@@ -77,7 +77,7 @@ export class Outcomes {
     this.#services = services
   }
 
-  /** Nothing may be written any more, except by a branch for which the move waits. */
+  /** True once nothing may be written: the actor leaves, and no branch holds up its move. */
   get #isOver(): boolean {
     return this.#owner.isLeaving && this.#owner.branch === undefined
   }
@@ -107,8 +107,9 @@ export class Outcomes {
       const isPrepared = kind !== 'unlock' && taskQueue?.prepared?.attempt === attempt
       if (isPrepared) this.#resolve(asked.kind === 'commit' ? asked.stamp : undefined)
       else branch?.abortUnlessPrepared()
-      // A deposed owner may never have seen the prepared entry [decision-stays-until-applied].
-      if (kind === 'commit') await (isPrepared ? log.now!.whenDurable(log.now!.sequence) : log.confirmed())
+      // Confirm ownership even with nothing to apply: a deposed owner may lack the prepared entry [decision-stays-until-applied].
+      if (kind === 'commit')
+        await (isPrepared ? log.existing.whenDurable(log.existing.sequence) : log.confirmed())
       return YES
     }
     if (branch !== undefined) return branch.vote(asked)
@@ -119,7 +120,7 @@ export class Outcomes {
 
   // As a participant
 
-  /** Resolves when the prepared entry is applied or dropped. `isFresh`: it was just written. Rejects if the actor leaves. */
+  /** Resolves when the prepared entry is applied or dropped; rejects if the actor leaves. `isFresh`: ask only after a pause. */
   resolved(isFresh = false): Promise<void> {
     const prepared = this.#owner.log.now?.taskQueue.prepared
     if (prepared === undefined) return Promise.resolve()
@@ -138,18 +139,18 @@ export class Outcomes {
     const askIn = (ms: number): void => {
       doubt.timer = clock.setTimer(ms, () => outside(() => void ask().catch(doubt.reject)))
     }
-    doubt.promise.catch(() => {}) // Often nobody waits.
+    doubt.promise.catch(() => {}) // Often nobody awaits the promise, and its rejection must not go unhandled.
     this.#doubt = doubt
     askIn(isFresh ? pause.next() : 0)
     return doubt.promise
   }
 
-  /** `stamp`: that of the decision. Undefined if the attempt was aborted. */
+  /** Applies or drops the prepared entry. `stamp`: the commit stamp, or undefined if the attempt was aborted. */
   #resolve(stamp: number | undefined): void {
     const isCommitted = stamp !== undefined
     const { branch } = this.#owner
-    const log = this.#owner.log.now!
-    const { patches, tasks, method } = log.taskQueue.prepared!
+    const log = this.#owner.log.existing
+    const { patches, tasks, method } = must(log.taskQueue.prepared, 'the prepared change')
     const [{ observers }, { key }] = [this.#services, this.#owner.log.entry]
     if (isCommitted)
       for (const observer of observers.ofCommits) observer.committing(key, stamp, branch && log)
@@ -173,7 +174,7 @@ export class Outcomes {
 
   // As a primary
 
-  /** Resolves when the decision in that record is applied everywhere, or all decisions are. Never if the actor leaves first. */
+  /** Resolves when the decision in `record` (default: all) is applied everywhere. Never if the actor leaves first. */
   async delivered(record?: number): Promise<void> {
     const log = this.#owner.log.now
     const meant = log?.taskQueue.decisions.filter(({ sequence }) => sequence === (record ?? sequence)) ?? []
@@ -181,7 +182,9 @@ export class Outcomes {
       if (!this.#deliveries.has(each.sequence))
         this.#deliveries.set(
           each.sequence,
-          outside(() => this.#deliver(log!, each)).catch(() => new Promise<void>(() => {})),
+          outside(() => this.#deliver(this.#owner.log.existing, each)).catch(
+            () => new Promise<void>(() => {}),
+          ),
         )
     await Promise.all(meant.map(({ sequence }) => this.#deliveries.get(sequence)))
   }
@@ -192,13 +195,13 @@ export class Outcomes {
       const asked = () => coordinator.steps.ask(actor, { kind: 'commit', attempt, stamp }, VOTING_MS)
       for (const pause = new Backoff(ASK_FIRST_MS, ASK_MOST_MS); !(await asked().catch(() => false)); ) {
         await sleep(clock, pause.next())
-        await log.whenDurable(sequence) // It rejects once the shard is gone.
+        await log.whenDurable(sequence) // Rejects once the shard is gone, which ends the loop.
       }
     }
     await log.whenDurable(sequence) // [commit-after-decision]
     await Promise.all(participants.map(tell)) // [decision-stays-until-applied]
-    if (this.#owner.isLeaving) return // The next owner tells them again.
-    // Nobody waits for this record, so it shares the block of the next one.
+    if (this.#owner.isLeaving) return // The next owner tells the participants again.
+    // Nobody waits for this record, so it is deferred, and shares a block with the next record.
     log.commit(undefined, undefined, [['delivered', sequence]], true, '#transaction delivered')
     const written = log.sequence
     clock.setTimer(FORGET_MS, () => log.whenDurable(written).catch(() => {}))

@@ -1,25 +1,35 @@
-// Answers of a live actor, and its calls to other actors, leave when everything that they depend on is acknowledged
-// [durable-before-output]. If the class has a relaxed policy, some answers leave earlier [relaxed-only-to-caller].
+// Holds back the answers of a live actor, and its calls to other actors, until a crash can no longer undo what they reveal.
+//
+// - [durable-before-output] No result, error or outgoing call leaves before the state that it saw is acknowledged
+//   [output-gate]. A call without a record of its own asks a quorum to confirm that the journal was still unsealed after
+//   the call arrived. So a deposed host answers nothing.
+// - [relaxed-only-to-caller] Under a relaxed policy, a call may be answered before its record is written, as long as only its
+//   caller knows of the call. Output to anybody else waits as usual, until all earlier records are written.
+// - [checkpoint-when-due] Those records are written together, in a checkpoint. A checkpoint begins with the `everyCalls`-th
+//   unsaved call, or `everyMs` after the first unsaved call.
+// - [bounded-unsaved-calls] Answers wait if otherwise more than twice `everyCalls` calls would be unsaved, or if the oldest
+//   unsaved call is older than twice `everyMs`. So a lost host never loses more calls, however long it was cut off.
 
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import { invariant } from '../../../mesh/invariant.ts'
+import type { Clock } from '../../ports/ports.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import type { Relaxed } from '../type/checkpoint-policy.ts'
 import { COMMIT } from '../type/reserved.ts'
 import { isSend } from './callers.ts'
-import { Checkpoints } from './checkpoints.ts'
 import type { ActorParts } from './live-actor-init.ts'
 
-/** Calls `open` when the answer may leave, at once or later. Never if the actor ends here first: its calls are ended then. */
+/** Calls `open` when the answer may leave, at once or later. Never if the actor ends here first: that answers the call. */
 export type Gate = (open: () => void) => void
 
-export const OPEN: Gate = (open) => open()
 export function once(passed: Promise<void>): Gate {
-  passed.catch(() => {}) // The answer may take another gate after all.
+  passed.catch(() => {}) // The gate may never be used, and its rejection must not go unhandled.
   return (open) => void passed.then(open, () => {})
 }
 
 export class OutputGate {
   readonly #init: ActorParts
-  /** The last record from before the first call: a new state, or a change by onActivate. */
+  /** Even relaxed answers wait for this record: a new state, or a change by `onActivate` [start-is-a-change]. */
   #begun: number
   /** Made on demand, for a relaxed policy. */
   #checkpoints: Checkpoints | undefined
@@ -29,7 +39,7 @@ export class OutputGate {
     this.#begun = init.log.sequence
   }
 
-  /** Nothing is answered before that record is durable. */
+  /** No call is answered before `record` is durable. */
   begin(record = this.#init.log.sequence): void {
     this.#begun = record
   }
@@ -38,7 +48,7 @@ export class OutputGate {
     this.#checkpoints?.stop()
   }
 
-  /** Resolves when the base is acknowledged, and replicas have confirmed that this peer is still the host. */
+  /** Resolves when record `base` is acknowledged, and the replicas have confirmed that this peer is still the owner. */
   async confirmed(base: number): Promise<void> {
     const { log, journal } = this.#init
     await Promise.all([log.whenDurable(base), journal.confirm()])
@@ -47,12 +57,12 @@ export class OutputGate {
   /** Resolves when a call that changed nothing and called nobody may be answered. */
   unchanged(frame: CallFrame, base: number): Promise<void> {
     const { log, journal } = this.#init
-    // The copy of a large state into another journal takes seconds, and has nothing that the answer depends on.
+    // Wait only for the last real change. A later snapshot of a large state takes seconds, and the answer does not depend on it.
     const needed = Math.min(base, log.changed)
     return this.relaxed(frame) === undefined ? this.confirmed(needed) : journal.confirm()
   }
 
-  /** Opens when that record is durable. If it commits a transaction, when all participants have their parts, too. */
+  /** Opens when `record` is durable. If the record commits a transaction, all participants must have applied their parts too. */
   written(record: number): Gate {
     const { log, delegate } = this.#init
     if (log.taskQueue.decisions.some(({ sequence }) => sequence === record))
@@ -67,17 +77,115 @@ export class OutputGate {
     return once(this.#checkpoints.answer(relaxed))
   }
 
-  /** Undefined if the call's record must be acknowledged before the answer. */
+  /** The relaxed policy that applies to the call. Undefined if the call's record must be acknowledged before the answer. */
   relaxed({ id, method, durability }: CallFrame): Relaxed | undefined {
     const { log, info } = this.#init
-    // The state from before the first call is durable before any answer ([start-is-a-change]).
     if (info.transactions.has(method) || method === COMMIT) return undefined
     if (durability !== undefined || isSend(id) || log.durable < this.#begun) return undefined
     return info.relaxed(method)
   }
 
-  /** Replies when the gate opens. */
-  answer(answer: Answer, gate: Gate, reply: Reply): void {
-    gate(() => reply(answer))
+  /** {@link confirmed} as a gate, for an answer that has no record of its own. */
+  whenConfirmed(base = this.#init.log.sequence): Gate {
+    return once(this.confirmed(base))
+  }
+
+  answerConfirmed(answer: Answer, reply: Reply): void {
+    this.whenConfirmed()(() => reply(answer))
+  }
+}
+
+/** The limit for unsaved calls, in checkpoints: the checkpoint that is being written, and the next. */
+const MOST_CHECKPOINTS = 2
+
+/** Calls whose changes are not durable, although they are answered or about to be. */
+interface Unsaved {
+  calls: number
+  /** The sequence number of the last call's record. */
+  last: number
+  /** `dueAt`: when their checkpoint begins. `lateAt`: from when further answers wait for that checkpoint. */
+  dueAt: number
+  lateAt: number
+}
+
+/** Writes the records of calls that were answered first, and limits their number (ADR 0012). */
+class Checkpoints {
+  readonly #log: ActorLog
+  readonly #clock: Clock
+  /** Calls that no checkpoint contains yet. */
+  #open: Unsaved | undefined
+  #saving: (Unsaved & { readonly done: Promise<void> }) | undefined
+  #timer: { readonly at: number; readonly cancel: () => void } | undefined
+  #stopped = false
+
+  constructor(log: ActorLog, clock: Clock) {
+    this.#log = log
+    this.#clock = clock
+  }
+
+  /** Resolves when the call with the log's newest record may be answered. Rejects if the actor has ended here. */
+  async answer(policy: Relaxed): Promise<void> {
+    const { sequence } = this.#log
+    this.#add(policy, sequence)
+    this.#saveIfDue()
+    while (this.#log.durable < sequence && this.#isTooMuch(policy)) {
+      if (this.#saving === undefined) throw new Error('nothing is saved here any more')
+      await this.#saving.done
+    }
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#timer?.cancel()
+  }
+
+  #add({ everyMs, everyCalls }: Relaxed, sequence: number): void {
+    const now = this.#clock.now()
+    // The open calls are durable already if a later record was written without deferral.
+    if (this.#open !== undefined && this.#open.last <= this.#log.durable) this.#open = undefined
+    this.#open ??= { calls: 0, last: 0, dueAt: Number.POSITIVE_INFINITY, lateAt: Number.POSITIVE_INFINITY }
+    const open = this.#open
+    invariant(sequence >= open.last, 'the sequence numbers of a log only grow')
+    open.calls++
+    open.last = sequence
+    open.dueAt = open.calls >= everyCalls ? now : Math.min(open.dueAt, now + everyMs) // [checkpoint-when-due]
+    open.lateAt = Math.min(open.lateAt, now + MOST_CHECKPOINTS * everyMs)
+  }
+
+  /** Whether too many calls are unsaved, or for too long [bounded-unsaved-calls]. */
+  #isTooMuch({ everyMs, everyCalls }: Relaxed): boolean {
+    const unsaved = [this.#saving, this.#open].filter((each) => each !== undefined)
+    const calls = unsaved.reduce((sum, each) => sum + each.calls, 0)
+    const isLate = unsaved.some(({ lateAt }) => this.#clock.now() >= lateAt)
+    return calls > MOST_CHECKPOINTS * everyCalls || (isLate && Number.isFinite(everyMs))
+  }
+
+  /** Begins a checkpoint if one is due, and none is being written. */
+  #saveIfDue(): void {
+    const open = this.#open
+    if (open === undefined || this.#saving !== undefined || this.#stopped) return
+    if (this.#clock.now() < open.dueAt) return this.#arm(open.dueAt)
+    this.#timer?.cancel()
+    this.#timer = undefined
+    this.#open = undefined
+    const done = this.#log.whenDurable(open.last)
+    this.#saving = { ...open, done }
+    done.then(
+      () => {
+        this.#saving = undefined
+        this.#saveIfDue()
+      },
+      () => {}, // The actor has ended here.
+    )
+  }
+
+  #arm(at: number): void {
+    if (!Number.isFinite(at) || (this.#timer !== undefined && this.#timer.at <= at)) return
+    this.#timer?.cancel()
+    const timer = this.#clock.setTimer(at - this.#clock.now(), () => {
+      this.#timer = undefined
+      this.#saveIfDue()
+    })
+    this.#timer = { at, cancel: () => timer.cancel() }
   }
 }

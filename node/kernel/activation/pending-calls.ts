@@ -9,14 +9,13 @@
 //   that it was not.
 // - [users-take-turns] In the mailbox, each `keyOwner` of an app is a caller of its own. Otherwise one user's calls would
 //   hold up all users of that gateway.
-// - [oldest-joins-first] The nested calls of transactions wait apart, in the order of their ages [wound-wait]. The first of
-//   them goes before any call that arrived after its transaction began, because it holds locks that others wait for.
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, ownerIn, placeOf } from '../../../checkpoint/records/key-table.ts'
 import { identityOf } from '../../../checkpoint/records/nested-path.ts'
 import type { AlarmEntry } from '../../../checkpoint/records/task-queue.ts'
-import { actorOfCaller, type BootId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
+import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
 import { MailboxFullError } from '../../api/errors.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
@@ -29,8 +28,7 @@ import type { Waits } from '../call/waits.ts'
 import { Patience } from '../call/window.ts'
 import type { Answer, CallFrame, CancelFrame, PollFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
-import { compareAges } from '../messages/transaction-frames.ts'
-import { type Activity, type Lock, type RunDetails, type Running, waitingOf } from './activity.ts'
+import { type Attempt, compareAges } from '../messages/transaction-frames.ts'
 import { overloadedAnswer } from './backlog.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
 import type { FullDiskWrite } from './full-disk.ts'
@@ -43,72 +41,83 @@ export const MOVING: Answer = { kind: 'retry', why: 'the actor is moving' }
 export const TOO_LATE: Answer = { kind: 'retry', why: 'it waited too long' }
 const RUNNING: Answer = { kind: 'running' }
 
+/** The transaction that holds the lock of an actor. */
+export interface Lock {
+  /** `<type>/<name>.<method>` of the transaction. Missing for a function of the app. */
+  readonly root?: string
+  /** Set once the actor is prepared: the actor for whose decision it waits. */
+  readonly primary?: ActorKey
+}
+
 export interface PendingCall {
-  /** Its call's ID as text. It is kept, because a new string would be hashed again for each lookup. */
+  /** The call's ID as text. Stored, because a new string would be hashed again for each lookup. */
   readonly name: string
-  /** A rerun's call goes on under the ID of the first call, once that is found [rerun-finds-first-call]. */
+  /** Replaced if the arguments are converted, or if a rerun's call takes over the first call's key [rerun-finds-first-call]. */
   frame: CallFrame
-  /** The callers' attempts that wait for its answer, by token. */
+  /** The attempts that wait for the answer, by token. A caller's retry is another attempt at the same call. */
   readonly replies: Map<string, Reply>
   readonly cancellation: Cancellation
   readonly arrivedAt: number
-  /** When the last of its callers stops waiting. */
+  /** When the last caller stops waiting. Like all times here, in milliseconds on the monotonic clock. */
   awaitedUntil: number
-  /** When it is cancelled. That is later than `awaitedUntil` if its actor finishes it without a caller. */
+  /** When the call is cancelled. Later than `awaitedUntil` if the actor finishes the call without a caller. */
   deadline: number
-  /** Set while its method waits for something; see {@link PendingCalls.whileWanted}. */
+  /** Watches `deadline` while the method awaits something; see {@link PendingCalls.whileWanted}. */
   timer?: { cancel(): void } | undefined
-  /** Set if the call runs an alarm, not a call. */
+  /** Set if this is the run of an alarm, which has no caller. */
   readonly alarm: AlarmEntry | undefined
-  /** It waits in the mailbox. */
   isQueued: boolean
-  /** When its method began; undefined if it has not begun. */
+  /** When the method began. Undefined before the method begins, and again after it has ended. */
   runsSince: number | undefined
-  /** The milliseconds that its method ran before it returned or awaited, and those of the guards for its change. */
+  /** The milliseconds that the method ran before it returned or awaited, plus the time of the guards. */
   costMs: number
-  /** What it has in the backlog beside its arguments. */
+  /** The bytes that the call counts in the `Backlog` besides its arguments. */
   heldBytes: number
-  /** Its change is in the log. */
+  /** The log has the call's record, which may not be durable yet. */
   isRecorded: boolean
-  /** Its method runs in a thread of its own. */
   isInThread?: boolean
-  /** Its method has ended with a result. */
+  /** The method has ended with a result, and no guard has refused its change. */
   hasReturned?: boolean
   /** Set while the call is registered for a poison check (poison-checks.ts). */
   endPoisonCheck?: EndPoisonCheck
   /** Set once the claims of its change are taken (guards.ts). */
   endClaim?: EndClaim
-  /** Its claim waits for another owner, so a move interrupts it at once. */
+  /** The call cannot go on before the shard has another owner, so a move interrupts the call at once. */
   awaitsMove?: boolean
-  /** The calls for which its run waits, once it has begun. */
+  /** The calls for which the method waits, for the detection of deadlocks. Set once the method has begun. */
   waits?: Waits
-  /** Set once it has begun. */
+  /** Numbers the calls that the method makes. Set once the method has begun. */
   nested?: NestedCalls | undefined
-  /** It is in the task queue, so its callers cannot cancel it any more [enqueued-call-finishes]. */
+  /** The call is stored in the task queue, so its callers cannot cancel it any more [enqueued-call-finishes]. */
   isEntered?: true
-  /** How many checkpoints its call has taken, also in earlier runs (progress.ts). */
+  /** How many checkpoints the call has taken, also in earlier runs (progress.ts). */
   checkpoints?: number
-  /** The time of the last one, on the monotonic clock. */
   checkpointedAt?: number
-  /** Resolves when the last one of this run is durable. */
+  /** Resolves when the last checkpoint of this run is durable. */
   checkpointed?: Promise<void>
-  /** Why that was refused. The run ends with this error, even if its method catches it. */
+  /** Why a checkpoint was refused. The run ends with this error, even if the method catches it. */
   checkpointError?: unknown
-  /** It has stopped at a checkpoint, and nothing of it is lost if its actor leaves [call-moves-at-checkpoint]. */
+  /** The method has stopped at a checkpoint, so a move loses none of its work [call-moves-at-checkpoint]. */
   isParked?: boolean
-  /** Set if the actor itself resumes it from a checkpoint. It gets the answer, but is no caller. */
+  /** Set if the actor itself resumes the call from a checkpoint. Gets the answer, but does not count as a waiting caller. */
   resumedBy?: Reply
-  /** Set if it stands for the lock of a transaction. */
+  /** Set if this is no real call, but the placeholder with which a transaction holds the actor's turn. */
   lock?: Lock
-  /** It is a read that runs beside a write, although its class has `getState` (overtaking.ts). */
+  /** The call is a read that runs beside a write, although its class has `getState` (`Overtaking` in mailbox.ts). */
   overtakes?: boolean
-  /** It is a transaction between two attempts. */
+  /** The call is a transaction that waits for its next attempt. */
   isRetrying?: boolean
-  /** Set if it has begun while a disk was full. */
+  /** Set if the call has begun while a disk was full. */
   fullDisk?: FullDiskWrite | undefined
 }
 
-/** False for a run from the task queue. */
+export type RunningCall = PendingCall & { readonly runsSince: number }
+
+/** For a call that is known to belong to a transaction. */
+export const attemptIn = ({ frame }: PendingCall): Attempt =>
+  must(frame.transaction, 'the transaction of a call')
+
+/** False for an alarm, and for a call that the actor finishes by itself from its task queue. */
 export const hasCaller = ({ alarm, frame }: PendingCall): boolean =>
   alarm === undefined && !isFromTaskQueue(frame.id)
 
@@ -118,19 +127,18 @@ export function tell({ replies, resumedBy }: PendingCall, answer: Answer): void 
   for (const reply of replies.values()) reply(answer)
 }
 
-/** [only-computations-run-long], for a call whose method runs or has just ended. */
+/** Whether a method that runs, or has just ended, makes progress and so may outlast the time-out [only-computations-run-long]. */
 export function isComputation(
   { isInThread, checkpointedAt = -Infinity, waits }: PendingCall,
   now: number,
 ): boolean {
-  return (
-    isInThread === true || now - Math.max(checkpointedAt, waits?.computedAt ?? -Infinity) < DEFAULT_TIMEOUT_MS
-  )
+  const progressedAt = Math.max(checkpointedAt, waits?.computedAt ?? -Infinity)
+  return isInThread === true || now - progressedAt < DEFAULT_TIMEOUT_MS
 }
 
 /**
- * Such a call renews its own lease, because it has to be finished even if its caller has died [enqueued-call-finishes]. A caller
- * that has cancelled it, or set a time-out, does not want it to go on for hours.
+ * Whether the call renews its own lease, because it has to be finished even if its caller has died [enqueued-call-finishes].
+ * A caller that has cancelled the call, or set a time-out, does not want it to go on for hours.
  */
 function outlivesCaller(
   { frame, isEntered, replies, checkpoints }: PendingCall,
@@ -150,17 +158,17 @@ function unwatch(call: PendingCall): void {
 
 const nameOf = ({ caller, n, path }: CallId): string => `${caller} ${n} ${identityOf(path)}`
 
-/** The calls of a method keep their order, whoever owns them. */
+/** The `keyOwner` of an app's call. Empty for nested calls, which have to keep their order whoever owns them. */
 const userOf = ({ chain, key, owner = '' }: CallFrame): string =>
   chain.length > 0 ? '' : key ? ownerIn(key.name) : owner
 
-/** [users-take-turns] */
+/** The mailbox's name for the caller. Each user of a gateway counts as a caller [users-take-turns]. */
 const callerOf = (frame: CallFrame): string => userOf(frame) + frame.id.caller
 
-/** Behind so many callers, a user's only call waits about as long as the one whose turn it is. */
+/** With this many callers in the mailbox, a new user's call waits about as long as the first call in line has waited. */
 const CROWD = 100
 
-/** A sender makes a new attempt each time that it wakes, and only the latest counts. A few cover frames that come late. */
+/** The attempts kept for a send. A sender makes one each time it wakes, and only the latest counts, but frames may come late. */
 const SEND_ATTEMPTS = 4
 
 const NO_CALLS: readonly PendingCall[] = []
@@ -169,7 +177,7 @@ type Services = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
 
 /** An activation, or a stand-in. */
 interface PendingCallsOwner {
-  /** An object takes the calls. */
+  /** Whether a live actor takes the calls out of the mailbox. */
   readonly hasObject: boolean
   readonly isComputing?: boolean
   used?(): void
@@ -178,16 +186,16 @@ interface PendingCallsOwner {
 export class PendingCalls {
   readonly owner: PendingCallsOwner
   readonly #services: Services
-  readonly #clock: Clock
+  readonly clock: Clock
   /** Undefined while it is empty: a host has many idle actors. */
   #byName: Map<string, PendingCall> | undefined
   /** Calls with an idempotency key or a session, by `placeOf(key)`. Made on demand. */
   #keyed: Map<string, readonly PendingCall[]> | undefined
   readonly #mailbox = new Mailbox<PendingCall>()
-  /** [oldest-joins-first] */
+  /** The queued calls of transactions, the oldest transaction first [wound-wait]. They wait apart from `#mailbox`. */
   #joining = NO_CALLS
   readonly #patience = new Patience()
-  /** The last call that had its turn, until it is answered. */
+  /** The call that left the mailbox last, until it is answered. */
   #turn: PendingCall | undefined
   /** Made once: thousands of calls may be refused in one round of the event loop, and an error costs more than a call. */
   #fullAnswer: Answer | undefined
@@ -195,40 +203,41 @@ export class PendingCalls {
   /** When a computation was last seen to hold up the mailbox. */
   #computedAt = Number.NEGATIVE_INFINITY
   #problem = ''
-  /** The calls that the latest hook or the deletion waits for, while the queued calls wait for that. */
+  /** The nested calls of the latest hook or of a deletion. Queued calls wait behind them, which can close a deadlock. */
   hook: Waits | undefined
 
   constructor(services: Services, owner: PendingCallsOwner) {
     this.#services = services
-    this.#clock = services.clock
+    this.clock = services.clock
     this.owner = owner
   }
 
-  /** Number of calls. */
   get size(): number {
     return this.#byName?.size ?? 0
   }
-  /** Number of calls in the mailbox. */
+  /** The number of calls that wait for their turn. */
   get queued(): number {
     return this.#mailbox.size + this.#joining.length
   }
   /** The calls in the mailbox, in the order of their turns. */
   get waiting(): Iterable<PendingCall> {
-    return this.#joining.length === 0 ? this.#mailbox : this.#all()
+    return this.#joining.length === 0 ? this.#mailbox : this.#joiningFirst()
   }
-  *#all(): Iterable<PendingCall> {
+  *#joiningFirst(): Iterable<PendingCall> {
     yield* this.#joining
     yield* this.#mailbox
   }
-  /** Those that belong to transactions, the oldest first. */
+  /** The queued calls that belong to transactions, the oldest transaction first. */
   get joining(): readonly PendingCall[] {
     return this.#joining
   }
+  /** The next call. A transaction holds locks elsewhere, so its call goes before those that arrived after it began. */
   get first(): PendingCall | undefined {
     const [oldest] = this.#joining
     for (const call of this.#mailbox) {
-      const arrivedAt = oldest && this.#clock.wall() - (this.#clock.now() - call.arrivedAt)
-      return arrivedAt === undefined || arrivedAt < oldest!.frame.transaction!.since ? call : oldest
+      if (oldest === undefined) return call
+      const arrivedAt = this.clock.wall() - (this.clock.now() - call.arrivedAt)
+      return arrivedAt < attemptIn(oldest).since ? call : oldest
     }
     return oldest
   }
@@ -245,19 +254,18 @@ export class PendingCalls {
     return this.#turn?.runsSince === undefined ? undefined : this.#turn
   }
 
-  /** Notes that the actor is in use. */
   touch(): void {
-    this.#usedAt = this.#clock.now()
+    this.#usedAt = this.clock.now()
     this.owner.used?.()
   }
 
-  /** True if the same call is here already; then this attempt gets its answer, too [retry-joins-call]. */
+  /** True if the call is pending already. Then `reply` gets that call's answer too [retry-joins-call]. */
   attach(frame: CallFrame, reply: Reply): boolean {
     const call = this.find(frame.id)
     if (call === undefined) return false
     if (!call.replies.has(frame.token)) call.replies.set(frame.token, reply)
     if (call.replies.size > SEND_ATTEMPTS && isSend(frame.id))
-      call.replies.delete(call.replies.keys().next().value!)
+      call.replies.delete(must(call.replies.keys().next().value, 'the oldest attempt'))
     this.#extend(call, frame.leftMs)
     this.#tellProblem(call)
     if (this.#runsLong(call)) call.replies.get(frame.token)?.(RUNNING)
@@ -268,7 +276,7 @@ export class PendingCalls {
   poll({ id, token, leftMs }: PollFrame): void {
     const call = this.find(id)
     const reply = call?.replies.get(token)
-    // Without an answer, a caller that is over sends the whole call, and learns that it has expired.
+    // Stay silent to a caller that is gone. It then sends the whole call again, and learns that the call has expired.
     if (
       call === undefined ||
       reply === undefined ||
@@ -282,43 +290,40 @@ export class PendingCalls {
 
   /** A caller waits for the call for `leftMs` more. */
   #extend(call: PendingCall, leftMs: number): void {
-    call.awaitedUntil = Math.max(call.awaitedUntil, this.#clock.now() + leftMs)
-    // The running call has to last as long as its repeat waits [repeats-share-answer].
+    call.awaitedUntil = Math.max(call.awaitedUntil, this.clock.now() + leftMs)
+    // A running call must not be cancelled while a repeat with its key still waits [repeats-share-answer].
     for (const each of [call, ...this.#twinsOf(call)])
       each.deadline = Math.max(each.deadline, call.awaitedUntil)
   }
 
-  /** [only-computations-run-long] */
+  /** Whether the call computes, or is queued behind a computation. Only then may it run long [only-computations-run-long]. */
   #runsLong(call: PendingCall): boolean {
     if (!call.isQueued) return this.#computes(call)
     return !call.frame.transaction && !call.frame.system && this.#isHeldByComputation()
   }
 
   #computes(call: PendingCall): boolean {
-    return call.runsSince !== undefined && isComputation(call, this.#clock.now())
+    return call.runsSince !== undefined && isComputation(call, this.clock.now())
   }
 
   #isHeldByComputation(): boolean {
     const isHeld = this.#turn !== undefined && this.#computes(this.#turn)
-    if (isHeld) this.#computedAt = this.#clock.now()
+    if (isHeld) this.#computedAt = this.clock.now()
     return isHeld
   }
 
-  /** Makes the call for a new call. Undefined if there was no room; then the call has been answered. `isOwn`: the actor itself begins it. */
-  add(
-    frame: CallFrame,
-    reply: Reply,
-    alarm?: AlarmEntry,
-    isOwn = alarm !== undefined,
-  ): PendingCall | undefined {
+  /** Adds a new call, but does not queue it. Undefined if there was no room: then `reply` has got the refusal. */
+  add(frame: CallFrame, reply: Reply): PendingCall | undefined {
     // An admin call gets in although the calls of a broken actor have filled the mailbox.
-    const isExempt = isOwn || isFromTaskQueue(frame.id) || frame.system === true
-    const refused = isExempt ? undefined : this.#admit(frame)
-    if (refused !== undefined) {
-      reply(this.#truthful(refused))
-      return undefined
-    }
-    const arrivedAt = this.#clock.now()
+    const refused = isFromTaskQueue(frame.id) || frame.system ? undefined : this.#admit(frame)
+    if (refused === undefined) return this.insert(frame, reply)
+    reply(this.#ifUnchecked(refused))
+    return undefined
+  }
+
+  /** Like {@link add}, for work that is never refused for lack of room, such as an alarm. */
+  insert(frame: CallFrame, reply: Reply, alarm?: AlarmEntry): PendingCall {
+    const arrivedAt = this.clock.now()
     const call: PendingCall = {
       name: nameOf(frame.id),
       frame,
@@ -351,7 +356,7 @@ export class PendingCalls {
     this.#services.backlog.grow(bytes)
   }
 
-  /** The calls here with that key, or that number of a session. */
+  /** The pending calls with this idempotency key, or with this number of a session. */
   withKey(key: CallKey): readonly PendingCall[] {
     return this.#keyed?.get(placeOf(key)) ?? []
   }
@@ -362,7 +367,7 @@ export class PendingCalls {
     else this.#keyed.set(placeOf(key), calls)
   }
 
-  /** The other calls here with the same key, method and arguments. */
+  /** The other pending calls with the same key, method and arguments, whether they are queued or not. */
   #twinsOf(call: PendingCall): readonly PendingCall[] {
     const { key } = call.frame
     if (key === undefined) return []
@@ -374,12 +379,12 @@ export class PendingCalls {
     return this.#twinsOf(call).filter(({ isQueued }) => isQueued)
   }
 
-  /** The call, or else a repeat of it, if a caller still waits for that. */
+  /** The first of `call` and its queued repeats for which a caller still waits. */
   awaited(call: PendingCall): PendingCall | undefined {
     return [call, ...this.repeatsOf(call)].find(({ frame, replies, awaitedUntil }) => {
       if (isFromTaskQueue(frame.id) || replies.size === 0 || this.#services.isGone(frame.id.caller))
         return false
-      return this.#clock.now() < awaitedUntil
+      return this.clock.now() < awaitedUntil
     })
   }
 
@@ -400,12 +405,12 @@ export class PendingCalls {
   /** Makes room for a new call, or returns its refusal. */
   #admit(frame: CallFrame): Answer | undefined {
     const { backlog } = this.#services
-    // [bounded-backlog]: actors that hang must not shut out the idle ones.
+    // An actor without calls may exceed the limit, so that actors that hang cannot shut out idle ones [bounded-backlog].
     const isFull = this.size > 0 ? backlog.isFull : backlog.isFullFor(frame.args.length)
     if (isSend(frame.id)) {
       if (isFull) return { kind: 'retry', why: 'its host is overloaded' }
     } else {
-      // Calls that wait for a start are late for another reason, which their callers are told.
+      // A wait for the actor's start is no overload, and `report` tells the callers its reason.
       const first = this.owner.hasObject ? this.#firstBefore(frame) : undefined
       if (isFull || backlog.isBehind(frame, first && this.#lateSince(first, frame), this.#patience))
         return overloadedAnswer()
@@ -413,7 +418,7 @@ export class PendingCalls {
     return this.#makeRoom(frame) ? undefined : this.#full(frame)
   }
 
-  /** The call whose wait shows how long this one would wait. */
+  /** The queued call whose wait so far predicts how long `frame` would wait. */
   #firstBefore(frame: CallFrame): PendingCall | undefined {
     const isInCrowd = this.#mailbox.callers >= CROWD && userOf(frame) !== ''
     return this.#mailbox.firstOf(callerOf(frame)) ?? (isInCrowd ? this.first : undefined)
@@ -422,21 +427,21 @@ export class PendingCalls {
   /** A new call without a time-out would wait for computations, so the time that `first` has spent behind them is no overload. */
   #lateSince(first: PendingCall, { isTimed }: CallFrame): number {
     if (isTimed) return first.arrivedAt
-    return this.#isHeldByComputation() ? this.#clock.now() : Math.max(first.arrivedAt, this.#computedAt)
+    return this.#isHeldByComputation() ? this.clock.now() : Math.max(first.arrivedAt, this.#computedAt)
   }
 
-  /** [unchecked-may-have-run] */
-  #truthful(refused: Answer): Answer {
+  /** Without an object, the call may be the retry of one that has run, so its error says `unknown` [unchecked-may-have-run]. */
+  #ifUnchecked(refused: Answer): Answer {
     if (this.owner.hasObject || refused.kind !== 'error') return refused
     return { ...refused, error: { ...refused.error, executed: 'unknown' } }
   }
 
   #makeRoom(frame: CallFrame): boolean {
-    // A send that follows another one can wait at its sender, and leaves the room to calls that would fail.
+    // A send behind another send can wait at its sender, so it leaves half of the mailbox to calls, which would fail.
     if (frame.after !== undefined) return this.size < this.#services.limits.mailboxLimit / 2
     if (this.size < this.#services.limits.mailboxLimit) return true
     const giving = this.#mailbox.giveWay(callerOf(frame))
-    if (giving !== undefined) this.answer(giving, this.#truthful(this.#full(giving.frame)))
+    if (giving !== undefined) this.answer(giving, this.#ifUnchecked(this.#full(giving.frame)))
     return giving !== undefined
   }
 
@@ -449,23 +454,21 @@ export class PendingCalls {
   }
 
   queue(call: PendingCall): void {
+    invariant(!call.isQueued, '[retry-joins-call]: a call is in the mailbox at most once')
     call.isQueued = true
     if (call.frame.transaction === undefined) this.#mailbox.push(callerOf(call.frame), call)
-    else
-      this.#joining = [...this.#joining, call].sort((a, b) =>
-        compareAges(a.frame.transaction!, b.frame.transaction!),
-      )
+    else this.#joining = [...this.#joining, call].sort((a, b) => compareAges(attemptIn(a), attemptIn(b)))
     this.#tellProblem(call)
   }
 
-  /** Makes a call without a caller, which has the turn until it is dropped. */
+  /** Adds a placeholder without a caller, which has the turn until it is dropped. A transaction's lock is such a placeholder. */
   hold(frame: CallFrame): PendingCall {
-    this.#turn = this.add({ ...frame, system: true }, () => {})!
+    this.#turn = this.insert({ ...frame, system: true }, () => {})
     this.#turn.runsSince = this.#turn.arrivedAt
     return this.#turn
   }
 
-  /** Takes a call out of the mailbox: by default the one whose turn it is. */
+  /** Takes `chosen` out of the mailbox, or else the call whose turn it is. */
   next(chosen?: PendingCall): PendingCall | undefined {
     if (this.#joining.length > 0 && this.first === this.#joining[0]) chosen ??= this.#joining[0]
     if (chosen !== undefined) this.dequeue(chosen)
@@ -482,11 +485,11 @@ export class PendingCalls {
     return all
   }
 
-  /** Whether a call that has waited for the state may still run. If not, it has been answered. */
+  /** Whether a call that has waited for the actor to load may still run. If not, this method has answered the call. */
   mayRun(call: PendingCall): boolean {
-    // The results for ended callers are dropped, so a duplicate could not be detected.
+    // The actor drops the results of ended callers, so it could not tell whether this call has run before.
     if (this.#services.isGone(call.frame.id.caller)) this.answer(call, callerGone(call.frame, 'unknown'))
-    else if (call.deadline <= this.#clock.now()) this.answer(call, TOO_LATE)
+    else if (call.deadline <= this.clock.now()) this.answer(call, TOO_LATE)
     return this.has(call)
   }
 
@@ -504,7 +507,7 @@ export class PendingCalls {
 
   cancel({ id, token }: CancelFrame): void {
     const call = this.find(id)
-    // The earlier attempts of a long call may be those of hosts that were lost, and no time limit ends them.
+    // Earlier attempts of a long call may come from lost hosts, and never time out. So its latest attempt cancels for all.
     if (call?.checkpoints && [...call.replies.keys()].at(-1) === token) call.replies.clear()
     else if (call?.replies.delete(token) !== true || call.replies.size > 0) return // [cancel-when-nobody-waits]: another attempt may still wait for it
     if (call.isQueued && !call.resumedBy) this.drop(call)
@@ -512,8 +515,8 @@ export class PendingCalls {
   }
 
   /**
-   * A call that has called others has to be finished, and so has one for which a repeat waits [repeats-share-answer],
-   * [enqueued-call-finishes]. A call with checkpoints stops at its next one.
+   * Whether a cancellation has to leave the call running: an attempt or a repeat still waits [repeats-share-answer], or the call
+   * has entered the task queue [enqueued-call-finishes]. But a call with checkpoints stops at its next checkpoint.
    */
   #isWanted(call: PendingCall): boolean {
     return (
@@ -523,42 +526,41 @@ export class PendingCalls {
     )
   }
 
-  /** Does nothing if the call has begun, or is not here. */
+  /** Answers a queued call. Does nothing if the call has begun, or is not pending. */
   refuse(id: CallId, answer: Answer): void {
     const call = this.find(id)
-    if (call?.isQueued) this.answer(call, this.#truthful(answer))
+    if (call?.isQueued) this.answer(call, this.#ifUnchecked(answer))
   }
 
   /**
-   * Settles like the run of the call's method, which is cancelled at its deadline [cancel-when-nobody-waits]. Resolves with
-   * undefined if it is still running {@link GRACE_MS} after a cancellation. The host measures the time itself, because
-   * a caller that has died or is cut off cancels nothing.
+   * Settles like `run`, and cancels the call at its deadline [cancel-when-nobody-waits]. Resolves with undefined if the method
+   * still runs {@link GRACE_MS} after a cancellation. The host watches the deadline, because a dead caller cancels nothing.
    */
   whileWanted<T>(call: PendingCall, run: Promise<T>): Promise<T | undefined> {
     const { promise, resolve, reject } = Promise.withResolvers<T | undefined>()
-    const leftMs = (): number => Math.min(Math.max(0, call.deadline - this.#clock.now()), MAX_TIMEOUT_MS)
+    const leftMs = (): number => Math.min(Math.max(0, call.deadline - this.clock.now()), MAX_TIMEOUT_MS)
     // A lease is renewed long before its end, because nested calls have only the time that is left of it.
     const pauseMs = (): number =>
       Math.max(leftMs() - DEFAULT_TIMEOUT_MS + POLL_MS, Math.min(leftMs(), POLL_MS))
     const look = (): void => {
       if (outlivesCaller(call, this.#services) && this.#computes(call))
-        call.deadline = Math.max(call.deadline, this.#clock.now() + DEFAULT_TIMEOUT_MS)
-      if (leftMs() > 0) call.timer = this.#clock.setTimer(pauseMs(), look)
+        call.deadline = Math.max(call.deadline, this.clock.now() + DEFAULT_TIMEOUT_MS)
+      if (leftMs() > 0) call.timer = this.clock.setTimer(pauseMs(), look)
       else call.cancellation.cancel()
     }
-    call.timer = this.#clock.setTimer(pauseMs(), look)
-    // If each level of nested calls waited for the next frame of its caller, the first lease could end before it is renewed.
+    call.timer = this.clock.setTimer(pauseMs(), look)
+    // Say `running` at once. If each level of nested calls waited for its caller's next poll, the first lease could expire.
     if (call.waits && !call.alarm) call.waits.onLong = () => this.#computes(call) && tell(call, RUNNING)
     call.cancellation.listen(() => {
       if (call.timer === undefined) return
       call.timer.cancel()
-      call.timer = this.#clock.setTimer(GRACE_MS, () => resolve(undefined))
+      call.timer = this.clock.setTimer(GRACE_MS, () => resolve(undefined))
     })
     run.finally(() => unwatch(call)).then(resolve, reject)
     return promise
   }
 
-  /** Does nothing if it was answered before. */
+  /** Does nothing if the call was answered before. */
   answer(call: PendingCall, answer: Answer): void {
     if (!this.drop(call)) return
     unwatch(call)
@@ -566,32 +568,26 @@ export class PendingCalls {
     tell(call, answer)
   }
 
-  /** Forgets the call without an answer. False if it was not here. */
+  /** Forgets the call without an answer. False if the call was not pending. */
   drop(call: PendingCall): boolean {
     if (!this.has(call)) return false
     if (this.size === 1) this.#byName = undefined
-    else this.#byName!.delete(call.name)
+    else this.#byName?.delete(call.name)
     this.#services.backlog.remove(call.frame)
     this.#services.backlog.grow(-call.heldBytes)
     const { key } = call.frame
-    if (key !== undefined)
-      this.#setWithKey(
-        key,
-        this.withKey(key).filter((other) => other !== call),
-      )
+    const isOther = (other: PendingCall): boolean => other !== call
+    if (key !== undefined) this.#setWithKey(key, this.withKey(key).filter(isOther))
     this.dequeue(call)
     if (this.#turn === call) this.#turn = undefined
     this.touch()
     return true
   }
 
-  /**
-   * Answers all calls: running ones with `begun`, others with `answer`. `isLost`: their thread has died. Queued calls that
-   * match `stays` are kept.
-   */
+  /** Running calls get `begun`, others `answer`. Keeps queued calls that `stays` picks. `isLost`: a thread died. */
   answerAll(answer: Answer, begun = answer, isLost = false, stays?: (call: PendingCall) => boolean): void {
     for (const call of this.takeAll()) if (stays?.(call)) this.queue(call)
-    for (const call of this.#calls()) {
+    for (const call of this.all()) {
       if (call.isQueued) continue
       const isRunning = call.runsSince !== undefined && !call.isParked
       call.endPoisonCheck?.(isRunning && isLost)
@@ -601,7 +597,8 @@ export class PendingCalls {
 
   /** Cancels the running calls, which have to be reads. Their callers retry. */
   interrupt(why: string): void {
-    for (const call of this.running()) {
+    const running: readonly PendingCall[] = this.running()
+    for (const call of running) {
       call.runsSince = undefined
       call.cancellation.cancel()
       this.answer(call, { kind: 'lost', why })
@@ -616,7 +613,7 @@ export class PendingCalls {
     return this.#byName?.get(call.name) === call // [dropped-object-is-silent]
   }
 
-  /** Finds what a call waits for. Undefined if it is not here, or has returned. */
+  /** What a call waits for, for the detection of deadlocks. Undefined if the call is not pending, or its method has ended. */
   holder(id: CallId): Holder | undefined {
     const call = this.find(id)
     const attempt = call?.frame.transaction
@@ -627,60 +624,11 @@ export class PendingCalls {
     return waits && { waits, isQueued: false, isStart: false, isTransaction }
   }
 
-  #calls(): readonly PendingCall[] {
+  all(): readonly PendingCall[] {
     return [...(this.#byName?.values() ?? [])]
   }
 
-  running(): readonly PendingCall[] {
-    return this.#calls().filter(({ runsSince }) => runsSince !== undefined)
-  }
-
-  /** Undefined while there are no calls. */
-  activity(): Activity | undefined {
-    const calls = this.#calls()
-    if (calls.length === 0) return undefined
-    const now = this.#clock.now()
-    const running = this.running().map((call): Running => {
-      const { frame, runsSince = now, waits, lock } = call
-      if (lock) return { method: frame.method, forMs: now - runsSince, lock }
-      const awaits = waits?.calls?.[0]?.actor
-      return {
-        method: frame.method,
-        forMs: now - runsSince,
-        ...(awaits && { awaits }),
-        ...this.#progressOf(call, now),
-      }
-    })
-    const hasReturned = ({ runsSince, waits }: PendingCall): boolean =>
-      runsSince === undefined && waits !== undefined
-    const { waiting: saving, waitingMs: savingMs } = waitingOf(calls.filter(hasReturned), now)
-    const activity = { ...waitingOf(this.waiting, now), saving, savingMs, running }
-    return this.owner.hasObject ? activity : { ...activity, isStarting: true }
-  }
-
-  #progressOf(call: PendingCall, now: number): Pick<Running, 'isComputing' | 'checkpoints'> {
-    const { checkpoints: count, checkpointedAt = now } = call
-    // A method in a thread may also hang in an await.
-    const isComputing = isComputation({ ...call, isInThread: this.owner.isComputing === true }, now)
-    return {
-      ...(isComputing && { isComputing }),
-      ...(count !== undefined && { checkpoints: { count, agoMs: now - checkpointedAt } }),
-    }
-  }
-
-  /** The running calls, the longest first. */
-  runs(): readonly RunDetails[] {
-    const now = this.#clock.now()
-    return this.running()
-      .map((call): RunDetails => {
-        const { frame, runsSince = now, waits, lock } = call
-        const { method, chain, id } = frame
-        const caller = actorOfCaller(id.caller)?.actor ?? peerOfBoot(id.caller as BootId)
-        const run = { method, forMs: now - runsSince, by: chain.at(-1) ?? caller }
-        if (lock === undefined)
-          return { ...run, waitsFor: waits?.actors ?? [], ...this.#progressOf(call, now) }
-        return { ...run, by: lock.root ? run.by : caller, waitsFor: lock.primary ? [lock.primary] : [], lock }
-      })
-      .sort((a, b) => b.forMs - a.forMs)
+  running(): readonly RunningCall[] {
+    return this.all().filter((call): call is RunningCall => call.runsSince !== undefined)
   }
 }

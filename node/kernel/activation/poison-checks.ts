@@ -9,6 +9,7 @@
 
 import { hash } from 'node:crypto'
 import { actorOfCaller, type BootId, typeOfActor } from '../../../mesh/ids.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import { isProven, isSame, MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
 import type { ActorWork, PoisonCheck, Work } from '../../../mesh/registry/types.ts'
 import { QuarantinedError } from '../../api/errors.ts'
@@ -23,11 +24,11 @@ import type { ActorEntry } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
 import { type Culprits, isHeldBack, QUARANTINE_MAX_MS, WHY_QUARANTINED, workIn } from './culprits.ts'
 
-/** Work that was expected, and has not begun, is deregistered after this time. Running work stays, however long it takes. */
+/** Work that was registered by `expect`, and has not begun, is deregistered after this time. Running work stays registered. */
 const EXPECTED_MS = 10_000
-/** The longest wait of work that was blamed once. It grows fourfold with each further crash [suspects-spread-out]. */
+/** The longest wait of work that was blamed once. Each further crash makes the wait four times as long [suspects-spread-out]. */
 const SPREAD_FIRST_MS = 4000
-/** After a first loss, work does not wait longer than this for a registry without a head: usually it is innocent. */
+/** Work that was never blamed waits at most this long for its registration, because such work is usually innocent. */
 const PATIENCE_MS = 1000
 /** The batching delay for registrations. Short, because calls wait for it. */
 const GATHER_MS = 2
@@ -48,7 +49,7 @@ type Call = Pick<CallFrame, 'method' | 'args'> & Partial<Pick<CallFrame, 'id'>>
 const isJob = ({ id }: Call): boolean =>
   id?.path === '' && id.caller.endsWith(JOBS) && actorOfCaller(id.caller)?.actor === JOBS
 
-/** Each run of a job has another time as its argument. If that counted, each would end another host. */
+/** What a crash is blamed on. A job's runs count as one, or each run, with another time as its argument, would end a host. */
 export const blamedFor = (call: Call): Omit<Origin, 'actor'> => (isJob(call) ? { method: call.method } : call)
 
 /** Identifies work by method and arguments. */
@@ -56,13 +57,12 @@ export const workOf = (call: Call): Work => workIn(blamedFor(call))
 
 function itemOf(
   { key: actor, epoch }: ActorEntry,
-  work: Work,
-): { readonly item: ActorWork; readonly name: string } {
-  const { method, args } = work
+  { method, args }: Work,
+): { item: ActorWork; name: string } {
   return { item: { actor, epoch, method, args }, name: `${epoch} ${args} ${method.length} ${method}${actor}` }
 }
 
-/** From 0.25 to 1. The name includes the epoch, so neighbours at one crash are no neighbours at the next. */
+/** From 0.25 to 1. `name` includes the epoch, so two pieces of work that ran together at one crash are apart at the next. */
 const jitterOf = (name: string): number =>
   0.25 + (0.75 * hash('sha256', name, 'buffer').readUInt16BE()) / 2 ** 16
 
@@ -78,10 +78,10 @@ export interface PoisonChecksInit {
   readonly culprits: Culprits
 }
 
-/** One for all equal work that runs at the same time. */
+/** One registration, which all runs of the same method with the same arguments share. */
 interface OpenPoisonCheck {
   readonly item: ActorWork
-  /** Shared by all work of one command. */
+  /** Resolves when the registry has the work. All work in one batch shares this promise. */
   readonly recorded: Promise<void>
   /** When the check expires, unless its work is running. */
   readonly until: number
@@ -96,16 +96,16 @@ export class PoisonChecks {
   readonly #open = new Map<string, OpenPoisonCheck>()
   /** One timer for all open poison checks, because thousands begin when a host is lost. */
   readonly #expiry: Debounce
-  /** Open poison checks whose work has ended. Equal work can use them again meanwhile. */
+  /** Open poison checks whose work has ended. Until they are deregistered, equal work can use them again. */
   readonly #lingering = new Map<string, OpenPoisonCheck>()
   readonly #linger: Debounce
-  /** For each command: resolves with false when it is committed, or with true after {@link PATIENCE_MS}. */
+  /** For each batch of registrations: resolves with false when it is committed, or with true after {@link PATIENCE_MS}. */
   readonly #patience = new WeakMap<Promise<void>, Promise<boolean>>()
   /** Deregistrations in flight. */
   readonly #ending = new Set<Promise<void>>()
   /** When this peer first saw each quarantine, on its own clock, because wall clocks differ. */
   readonly #quarantined = new Map<string, number>()
-  /** The blamed work that waits or runs: when the first came, and when all have ended. */
+  /** The blamed work that waits or runs: when the first piece came, and a promise for the end of all pieces. */
   #suspects: { readonly since: number; readonly ended: Promise<void> } | undefined
   /** A registration has timed out, so further unblamed work does not wait for its own. */
   #isHeadless = false
@@ -141,8 +141,8 @@ export class PoisonChecks {
   }
 
   /**
-   * The actor has lost its host, and has not run steadily since. `wasServing`: its object had started there, so its start
-   * did not cause that loss [proven-start-skips-check].
+   * Whether a start needs a poison check: the actor has lost its host, and has not run steadily since. `wasServing`: its object
+   * had started there, so the start did not cause that loss [proven-start-skips-check].
    */
   isSuspectStart(entry: ActorEntry, wasServing: boolean): boolean {
     if (isReserved(typeOfActor(entry.key))) return false
@@ -152,8 +152,8 @@ export class PoisonChecks {
   }
 
   /**
-   * Registers work while its actor loads, so that the two round trips overlap. The returned function ends the check if the
-   * work has not begun. So does the end of {@link EXPECTED_MS}.
+   * Registers work while its actor loads, so that the two round trips overlap. If the work has not begun, the returned function
+   * deregisters it, and so does the end of {@link EXPECTED_MS}.
    */
   expect(entry: ActorEntry, work: () => Work): (() => void) | undefined {
     if (this.#open.size >= MOST_EXPECTED || isReserved(typeOfActor(entry.key))) return undefined
@@ -163,24 +163,24 @@ export class PoisonChecks {
     return () => this.#endSoon(name, open)
   }
 
-  /** Whether the work was expected, and has not begun. */
+  /** Whether {@link expect} has registered the work, and the work has not begun. */
   isExpected(entry: ActorEntry, work: () => Work): boolean {
     if (this.#open.size === 0) return false
     const { name } = itemOf(entry, work())
     return this.#open.get(name)?.users === 0 && !this.#lingering.has(name)
   }
 
-  /** Resolves when the work may begin, or with undefined if it is quarantined. Rejects if this boot is over. */
+  /** Registers the work. Resolves when it may begin, or with undefined if it is quarantined. Rejects if this boot is over. */
   async begin(entry: ActorEntry, work: Work): Promise<EndPoisonCheck | undefined> {
     const lost = (): number => this.lostWith(entry, () => work)
     const { item, name } = itemOf(entry, work)
     const reportedAt = this.#init.culprits.reportedAt(entry.key, () => work)
     if (reportedAt !== undefined) await this.#recordCulprit(item, reportedAt)
-    if (this.#waits(entry, work, name)) return undefined
+    if (this.#isQuarantined(entry, work, name)) return undefined
     const before = lost()
     const leave = before > 0 ? await this.#takeTurn(name, before) : undefined
-    // Equal work may have ended its thread meanwhile.
-    if (lost() > before && this.#waits(entry, work, name)) {
+    // While this work waited, equal work may have crashed its thread, and so be quarantined now.
+    if (lost() > before && this.#isQuarantined(entry, work, name)) {
       leave?.()
       return undefined
     }
@@ -200,6 +200,7 @@ export class PoisonChecks {
       if (isOver) return
       isOver = true
       open.users--
+      invariant(open.users >= 0, 'each run ends its poison check only once')
       if (isLost || (open.users === 0 && open.over !== undefined)) this.#end(name, open, isLost)
       else this.#endSoon(name, open)
     }
@@ -224,7 +225,7 @@ export class PoisonChecks {
     this.#linger.stop()
   }
 
-  #waits(entry: ActorEntry, work: Work, name: string): boolean {
+  #isQuarantined(entry: ActorEntry, work: Work, name: string): boolean {
     const { lost, lostAt } = this.#blameOf(entry, () => work)
     if (lost < MOST_LOST) return false
     const now = this.#init.clock.now()
@@ -238,12 +239,7 @@ export class PoisonChecks {
 
   #start(name: string, item: ActorWork): OpenPoisonCheck {
     const recorded = this.#batches.add('trying', item)
-    const open: OpenPoisonCheck = {
-      item,
-      recorded,
-      until: this.#init.clock.now() + EXPECTED_MS,
-      users: 0,
-    }
+    const open: OpenPoisonCheck = { item, recorded, until: this.#init.clock.now() + EXPECTED_MS, users: 0 }
     void this.#isLate(recorded)
     this.#open.set(name, open)
     if (!this.#stopped) this.#expiry.ask()
@@ -254,7 +250,7 @@ export class PoisonChecks {
     const known = this.#patience.get(recorded)
     if (known !== undefined) return known
     const committed: Promise<boolean> = recorded.then(() => {
-      this.#patience.set(recorded, committed) // once committed, it no longer counts as late
+      this.#patience.set(recorded, committed) // Once committed, the batch no longer counts as late.
       return false
     })
     const isLate = within(this.#init.clock, committed, PATIENCE_MS, true)
@@ -293,7 +289,7 @@ export class PoisonChecks {
     void ended.catch(() => {}).then(() => this.#ending.delete(ended))
   }
 
-  /** [suspects-spread-out]. Resolves with the function that ends the turn. */
+  /** Waits a limited time for earlier blamed work [suspects-spread-out]. Resolves with the function that ends the turn. */
   async #takeTurn(name: string, lost: number): Promise<() => void> {
     const { clock } = this.#init
     const { since, ended: before } = this.#suspects ?? { since: clock.now(), ended: Promise.resolve() }
@@ -303,7 +299,7 @@ export class PoisonChecks {
     })
     this.#suspects = { since, ended }
     const mostMs = Math.min(QUARANTINE_MAX_MS, SPREAD_FIRST_MS * 4 ** (lost - 1))
-    // Counted from the first, so that the waits of the calls in one mailbox do not add up.
+    // The limit counts from the first suspect's arrival, so that the waits of the calls in one mailbox do not add up.
     await within(clock, before, Math.max(0, since + mostMs * jitterOf(name) - clock.now()), undefined)
     return resolve
   }
@@ -324,7 +320,7 @@ export class PoisonChecks {
     }
   }
 
-  /** Moves a host's report into the registry, where later owners and people see it. Never rejects. */
+  /** Moves a dying host's report (culprits.ts) into the registry, where later owners and operators see it. Never rejects. */
   async #recordCulprit(item: ActorWork, lostAt: number): Promise<void> {
     const { mesh, boot, culprits } = this.#init
     const works = [item]
@@ -345,7 +341,7 @@ export class PoisonChecks {
   }
 }
 
-/** An explanation for people, with what to do. */
+/** Explains a quarantine to a person, and says what to do. */
 export function quarantineReason({ key }: Pick<ActorEntry, 'key'>, { method, args }: Work): string {
   const what = method === '' ? `the start of ${key}` : `${key}.${method}${args && ' with these arguments'}`
   return `${what} is quarantined: ${WHY_QUARANTINED}. It may run again after a pause, or at once after \`mesh actors restart ${key}\``

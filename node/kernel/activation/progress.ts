@@ -21,15 +21,19 @@
 // - [call-moves-at-checkpoint] While its shard is moving, a long call stops at a checkpoint, and the next owner resumes it.
 
 import type { CallEntry, Progress, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { ActorDiedError, StateError } from '../../api/errors.ts'
 import { NO_LIMIT_MS, sleep } from '../../ports/timing.ts'
+import { dropped } from '../call/call-errors.ts'
 import { afterCheckpoint, seedAt } from '../call/keys.ts'
-import type { Checkpoint } from '../call/scope.ts'
+import { GRACE_MS, type NestedCalls } from '../call/nested-calls.ts'
+import type { CallScopeInit, Checkpoint } from '../call/scope.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { ownCall } from '../task-queue/task-queue-runner.ts'
 import { isSend } from './callers.ts'
 import { LONG_CALL_MS } from './drain.ts'
 import type { EnteredCalls } from './entered-calls.ts'
+import { checkCall } from './guarded-changes.ts'
 import type { HookParts } from './hooks.ts'
 import type { PendingCall } from './pending-calls.ts'
 import { isAdminCall } from './system-calls.ts'
@@ -38,22 +42,31 @@ import { isAdminCall } from './system-calls.ts'
 const FULL_DISK_MS = 1000
 
 export interface ProgressParts extends HookParts {
+  /** True once this object is given up. Methods that still run have no effect. */
+  readonly isOver: () => boolean
   readonly entered: () => EnteredCalls
   /** Whether the actor's shard waits to move. */
   readonly isMoving: () => boolean
-  /** A call waits at a checkpoint for that move. */
+  /** Reports that a call has stopped at a checkpoint, and waits for the move. */
   readonly parked: () => void
 }
 
 /** One run of a method that may write. */
-export interface Run {
+interface Run {
   readonly call: PendingCall
   readonly draft: TaskQueueDraft
   /** False once the run is discarded. */
   readonly goesOn: () => boolean
-  /** Shows the change to the guards, and records it if the run goes on. */
-  readonly record: (patches: Uint8Array | undefined, changes: readonly TaskQueueChange[]) => Promise<void>
+  readonly execution: {
+    recordCheckpoint(
+      call: PendingCall,
+      patches: Uint8Array | undefined,
+      added: readonly TaskQueueChange[],
+    ): void
+  }
 }
+
+const nestedOf = ({ nested }: PendingCall): NestedCalls => must(nested, 'the nested calls of a run')
 
 const endedByAdmin = ({ frame: { actor, method } }: PendingCall): Error =>
   new ActorDiedError(
@@ -61,13 +74,22 @@ const endedByAdmin = ({ frame: { actor, method } }: PendingCall): Error =>
     { executed: 'unknown' },
   )
 
-/** For a run that begins from a checkpoint. If an earlier run has failed, the call enters the task queue again. */
-export function resume(
+/** Gives `scope` the means to take checkpoints. If the call's `entry` has a checkpoint already, the run goes on from there. */
+export function allowCheckpoints(
   parts: ProgressParts,
-  call: PendingCall,
-  { isInterrupted }: CallEntry,
-  last: Progress,
+  run: Run,
+  scope: CallScopeInit,
+  entry?: CallEntry,
 ): void {
+  const [{ call }, { gate }] = [run, scope]
+  const nested = nestedOf(call)
+  if (entry?.progress) resume(parts, call, entry, entry.progress)
+  const save: CallScopeInit['save'] = (checkpoint) => saveProgress(parts, run, checkpoint)
+  Object.assign(scope, { save, seed: () => nested.seed, gate: () => call.checkpointed ?? gate() })
+}
+
+/** For a run that begins from a checkpoint. If an earlier run has failed, the call enters the task queue again. */
+function resume(parts: ProgressParts, call: PendingCall, { isInterrupted }: CallEntry, last: Progress): void {
   const { log, taskQueue } = parts
   if (last.isReplaced && !isInterrupted) throw endedByAdmin(call)
   if (!isInterrupted) return continueFrom(parts, call, last)
@@ -77,7 +99,7 @@ export function resume(
   call.checkpointed.catch(() => {}) // The actor has ended here.
 }
 
-/** Lets the run go on from that checkpoint, and returns the changes that store the checkpoint. */
+/** Lets the run go on from `checkpoint`, and returns the changes that store the checkpoint. */
 function continuing(
   parts: ProgressParts,
   call: PendingCall,
@@ -85,19 +107,16 @@ function continuing(
 ): readonly TaskQueueChange[] {
   const { clock } = parts.services
   const { id, isTimed, dropsResult } = call.frame
-  const entering = parts.entered().enter(call.frame, call.nested!.init.seed())
+  const entering = parts.entered().enter(call.frame, nestedOf(call).init.seed())
   const deadline = isTimed && Math.ceil(clock.wall() + call.deadline - clock.now())
   const progress = { ...checkpoint, call: entering.by ?? id, deadline, dropsResult }
   continueFrom(parts, call, progress)
   return [...entering.changes, ['checkpoint', entering.id, entering.until, progress]]
 }
 
-function continueFrom(
-  { services: { clock }, entry, taskQueue }: ProgressParts,
-  call: PendingCall,
-  progress: Progress,
-): void {
-  const calls = call.nested!
+function continueFrom(parts: ProgressParts, call: PendingCall, progress: Progress): void {
+  const [{ entry, taskQueue }, { clock }] = [parts, parts.services]
+  const calls = nestedOf(call)
   // [checkpoint-renumbers-calls]
   calls.continueWith({
     root: ownCall(entry, progress.n, '').id,
@@ -106,11 +125,11 @@ function continueFrom(
   })
   call.checkpoints = progress.count
   call.checkpointedAt = clock.now() - Math.max(0, clock.wall() - progress.at)
-  if (isSend(call.frame.id)) call.deadline = clock.now() + NO_LIMIT_MS // Also if its actor has resumed it.
+  if (isSend(call.frame.id)) call.deadline = clock.now() + NO_LIMIT_MS // A send has no time limit, even when resumed.
 }
 
 /** Resolves when the checkpoint is durable, and the method may go on. Never settles if the call moves. */
-export async function saveProgress(parts: ProgressParts, run: Run, checkpoint: Checkpoint): Promise<void> {
+async function saveProgress(parts: ProgressParts, run: Run, checkpoint: Checkpoint): Promise<void> {
   const { call, goesOn } = run
   const { pending, entry, services } = parts
   if (!goesOn())
@@ -134,13 +153,14 @@ export async function saveProgress(parts: ProgressParts, run: Run, checkpoint: C
   if (call.cancellation.isCancelled) throw call.cancellation.signal.reason
   if (Iterator.from(pending.waiting).some(({ frame, deadline }) => isAdminCall(frame) && deadline > now))
     throw endedByAdmin(call)
-  if (goesOn() && (!parts.isMoving() || now - call.runsSince! < LONG_CALL_MS)) return
+  if (goesOn() && (!parts.isMoving() || now - must(call.runsSince, 'the start of a run') < LONG_CALL_MS))
+    return
   Object.assign(call, { isParked: true, awaitsMove: true }) // [call-moves-at-checkpoint]
   parts.parked()
   await new Promise(() => {})
 }
 
-/** Takes its numbers at once, because other branches of the method may go on meanwhile. */
+/** Records a checkpoint. Takes the task numbers before the first `await`, because other branches of the method may go on. */
 async function store(parts: ProgressParts, run: Run, { patches, hasUsedIds }: Checkpoint): Promise<void> {
   const { call, draft } = run
   const { frame } = call
@@ -154,7 +174,7 @@ async function store(parts: ProgressParts, run: Run, { patches, hasUsedIds }: Ch
     throw new StateError(
       `${frame.actor} has called deleteSelf before a checkpoint. Call it after the last one`,
     )
-  const { seed } = call.nested!
+  const { seed } = nestedOf(call)
   const stored = continuing(parts, call, {
     count: (before?.progress?.count ?? 0) + 1,
     at: Math.floor(clock.wall()),
@@ -163,7 +183,25 @@ async function store(parts: ProgressParts, run: Run, { patches, hasUsedIds }: Ch
     ofAlarm,
   })
   while (mesh.quota.isFull && run.goesOn()) await sleep(clock, FULL_DISK_MS) // [promised-work-awaits-room]
-  await run.record(patches, [...changes, ...stored])
-  call.fullDisk = undefined // A refusal of its last record would leave the call half done.
+  await record(parts, run, patches, [...changes, ...stored])
+  call.fullDisk = undefined // From now on a full disk must not refuse the call, which would leave it half done.
   await log.whenDurable(log.sequence)
+}
+
+/** Shows the change to the guards, and records it unless the run was discarded meanwhile. */
+async function record(
+  parts: ProgressParts,
+  run: Run,
+  patches: Uint8Array | undefined,
+  changes: readonly TaskQueueChange[],
+): Promise<void> {
+  const { call, goesOn, execution } = run
+  await checkCall(parts, call, patches, changes)
+  try {
+    if (!goesOn()) throw dropped(parts.entry.key, call.frame.method, GRACE_MS)
+    execution.recordCheckpoint(call, patches, changes)
+  } finally {
+    call.endClaim?.(parts.log)
+    delete call.endClaim
+  }
 }

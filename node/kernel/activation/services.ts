@@ -45,26 +45,26 @@ export interface HostServices {
   readonly strayed: (entry: ActorEntry, error: unknown) => void
   readonly context: (entry: ActorEntry, restored: boolean) => Context
   readonly openExecutor: OpenExecutor
-  /** For a test mesh. */
+  /** Lets a test mesh see each change. */
   readonly onChange: OnChange | undefined
-  /** The committed registry refuses this caller's calls for ever. */
+  /** Whether the caller has ended, so that its calls are refused for ever [ended-caller-is-final]. */
   readonly isGone: (caller: CallerId) => boolean
   readonly taskQueue: TaskQueueServices
   readonly guardsOf: (info: TypeInfo) => readonly Guard[]
   readonly ranges: Ranges | undefined
-  /** Those of all modules. */
+  /** The record sections of all modules. */
   readonly sections: readonly SectionType[]
   readonly coordinator: Coordinator
   readonly shapes: Shapes
   readonly turns: ActorTurns
-  /** By `tenureKey`, while a shard is being handed over. */
+  /** The drains of the shards that are being handed over, by `tenureKey`. */
   readonly drains: Map<string, Drain>
   readonly backlog: Backlog
   readonly reports: ShardReports
   readonly poisonChecks: PoisonChecks
   readonly elsewhere: Elsewhere
   readonly observers: Observers
-  /** For one run of a method or hook of that actor. */
+  /** Makes the `Waits` for one run of a method or hook of `actor`. */
   readonly waits: (actor: ActorKey) => Waits
   readonly events: RuntimeEvents
   readonly reportRecovered: (entry: ActorEntry, from: Pick<RestoredFrom, 'sequence' | 'segment'>) => void

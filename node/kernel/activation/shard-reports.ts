@@ -25,7 +25,7 @@ import type {
   Tally,
 } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
-import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { type MeshHandle, registryOf } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce, NO_LIMIT_MS, within } from '../../ports/timing.ts'
 import { Batches } from '../../scheduling/command-batches.ts'
@@ -36,7 +36,7 @@ import { numbersFrom } from '../task-queue/open-numbers.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { adviceForUnfit, clipped } from './health.ts'
 
-/** Counts of smaller shards are reported at once, because a lag would be noticed. Others go once a second. */
+/** A shard with fewer actors reports its count at once, because a lag would be noticed. Larger shards report every `COUNT_MS`. */
 const FEW_ACTORS = 8
 const COUNT_MS = 1000
 /** An admin call is answered after this time, even if `status()` does not show its effect yet. */
@@ -44,7 +44,7 @@ const PATIENCE_MS = 1000
 
 type Place = Pick<ActorEntry, 'key' | 'epoch'>
 
-/** A downgrade is over for the shard, so it takes no newer state [downgrade-is-final]. */
+/** The shard's states were downgraded, so the shard takes no state of a newer version [downgrade-is-final]. */
 export class TakenBack extends MeshUnavailableError {
   constructor(type: string, version: number) {
     super(
@@ -60,17 +60,17 @@ export class ShardReports {
   readonly #mesh: MeshHandle
   readonly #clock: Clock
   readonly #boot: BootId
-  /** By shard. */
+  /** By shard: the actors created and deleted in this epoch, and the tallies that the registry has yet to get. */
   readonly #tallies = new Map<ActorKey, Tally>()
-  readonly #untold = new Map<ActorKey, Tally>()
+  readonly #unreported = new Map<ActorKey, Tally>()
   readonly #counting: Debounce
-  /** By hashed shard: the highest incarnation that has ended here. Its tombstone may be dropped within the epoch. */
+  /** By hashed shard: the highest incarnation that has ended here. Remembered, because compaction may drop its tombstone. */
   readonly #ended = new Map<ActorKey, number>()
-  /** By dedicated shard: its last `occupy`, until that is applied. */
+  /** By dedicated shard: the last `occupy` command, until the registry has applied it. */
   readonly #occupying = new Map<ActorKey, Promise<unknown>>()
-  /** By actor: the newest notice that is on its way. */
+  /** By actor: the newest notice that the registry has not applied yet. */
   readonly #noticing = new Map<ActorKey, Notice>()
-  /** By actor: why this boot has found its state unfit. The notice may be that of an earlier owner, or lack the reason. */
+  /** By actor: why this boot has found its state unfit, to log each reason once. The notice may be an earlier owner's. */
   readonly #reasons = new Map<ActorKey, string>()
   readonly #notices: Batches<null, Notice & { readonly epoch: number }>
   readonly #senders: Batches<null, string>
@@ -79,11 +79,7 @@ export class ShardReports {
   #isCounting = false
   #stopped = false
 
-  constructor({
-    mesh,
-    clock,
-    boot,
-  }: { readonly mesh: MeshHandle; readonly clock: Clock; readonly boot: BootId }) {
+  constructor({ mesh, clock, boot }: Readonly<{ mesh: MeshHandle; clock: Clock; boot: BootId }>) {
     this.#mesh = mesh
     this.#clock = clock
     this.#boot = boot
@@ -104,17 +100,12 @@ export class ShardReports {
 
   /** Higher than every incarnation that the name has had, also one whose records are gone. */
   nextIncarnation({ key, epoch, incarnation }: ActorEntry): number {
-    const { shards, lostOrdinals } = this.#mesh.registry!
-    return (
-      Math.max(
-        numbersFrom(lostOrdinals.length, epoch - 1),
-        incarnation,
-        this.#ended.get(shards.keyOf(key)) ?? 0,
-      ) + 1
-    )
+    const { shards, lostOrdinals } = registryOf(this.#mesh)
+    const ended = this.#ended.get(shards.keyOf(key)) ?? 0
+    return Math.max(numbersFrom(lostOrdinals.length, epoch - 1), incarnation, ended) + 1
   }
 
-  /** Returns the tally for the log's next record, and reports it once that is acknowledged. */
+  /** Returns the tally for the log's next record, and reports the tally once that record is acknowledged. */
   count(actor: Place, change: 'created' | 'deleted', log: ActorLog): Tally | undefined {
     const shard = this.#shardOf(actor)
     if (shard === undefined || !isHashed(shard.key)) return undefined
@@ -123,8 +114,8 @@ export class ShardReports {
     const tally: Tally = change === 'created' ? [epoch, created + 1, deleted] : [epoch, created, deleted + 1]
     this.#tallies.set(shard.key, tally)
     const report = (): void => {
-      const [its, ...untold] = this.#untold.get(shard.key) ?? tally
-      if (its < epoch || untold[0] + untold[1] <= tally[1] + tally[2]) this.#untold.set(shard.key, tally)
+      const [its, ...untold] = this.#unreported.get(shard.key) ?? tally
+      if (its < epoch || untold[0] + untold[1] <= tally[1] + tally[2]) this.#unreported.set(shard.key, tally)
       this.#countSoon([shard.key])
     }
     log.onceDurable(log.sequence + 1, report, () => {})
@@ -133,22 +124,22 @@ export class ShardReports {
 
   #countSoon(keys: readonly ActorKey[]): void {
     if (this.#isCounting || this.#stopped || keys.length === 0) return
-    const { shards } = this.#mesh.registry!
+    const { shards } = registryOf(this.#mesh)
     if (keys.some((key) => (shards.get(key)?.census?.count ?? 0) < FEW_ACTORS)) void this.#tellCounts()
     else this.#counting.ask()
   }
 
   async #tellCounts(): Promise<void> {
-    if (this.#isCounting || this.#untold.size === 0) return
-    const shards = Array.from(this.#untold, ([shard, tally]) => ({ shard, tally }))
-    this.#untold.clear()
+    if (this.#isCounting || this.#unreported.size === 0) return
+    const shards = Array.from(this.#unreported, ([shard, tally]) => ({ shard, tally }))
+    this.#unreported.clear()
     this.#isCounting = true
     await this.#tell({ kind: 'counted', shards })
     this.#isCounting = false
-    this.#countSoon([...this.#untold.keys()])
+    this.#countSoon([...this.#unreported.keys()])
   }
 
-  /** Lets every peer show whether the actor is halted or stopped, or why its start fails. Only {@link fit} replaces an unfit state's notice. */
+  /** Shows on every peer that the actor is halted or stopped, or why its start fails. Leaves an `unfit` notice to {@link fit}. */
   status(
     actor: Place,
     log: ActorLog | undefined,
@@ -158,14 +149,14 @@ export class ShardReports {
     const status = haltedBy ? 'halted' : log?.absence === 'stopped' ? 'stopped' : 'failing'
     const text = haltedBy || (status === 'stopped' ? wasStopped(actor.key).message : failure)
     const exists = log !== undefined && !isTombstone(log)
-    // Otherwise each start that fails would look like a repair, and begin another pass over all states.
+    // Keep an `unfit` notice. Clearing it would look like a repair, and begin another migration pass over all states.
     if (exists && this.isUnfit(actor)) return undefined
-    // A held send that would create the actor comes again at each change of the shard, and would bring the notice back.
+    // Keep the `held` notice of an absent actor: the send that would create it is retried, and would only bring the notice back.
     if (text === '' && (!exists || log.absence) && this.#isHeld(actor)) return undefined
     return this.#notice(actor, status, text)
   }
 
-  /** Lets every peer show that the state cannot be converted. False if this boot has said so, or the shard has many such notices. */
+  /** Shows on every peer that the state cannot be converted. False if that is no news, or the shard has many such notices. */
   unfit(actor: ActorEntry, why: string): boolean {
     const others = this.#shardOf(actor)?.notices?.filter((each) => each.actor !== actor.key) ?? []
     if (others.filter(({ status }) => status === 'unfit').length >= MAX_NOTICES) return false
@@ -183,7 +174,7 @@ export class ShardReports {
     return true
   }
 
-  /** For an actor that was deleted with its work. */
+  /** Clears the `held` notice of an actor that was deleted, together with its waiting work. */
   released(actor: Place): void {
     if (this.#isHeld(actor)) void this.#notice(actor, 'held', '')
   }
@@ -214,19 +205,16 @@ export class ShardReports {
     if (text === '') this.#reasons.delete(key)
     const notice = { actor: key, epoch, status, text } as const
     this.#noticing.set(key, notice)
-    this.noticed = this.#briefly(
-      this.#notices
-        .add(null, notice)
-        .then(() => this.#noticing.get(key) === notice && this.#noticing.delete(key)),
-    )
+    const applied = () => this.#noticing.get(key) === notice && this.#noticing.delete(key)
+    this.noticed = this.#waitBriefly(this.#notices.add(null, notice).then(applied))
     return this.noticed
   }
 
-  /** Resolves when the head knows that the shard's next owner has to read that version [owner-can-read-state]. Rejects with TakenBack. */
+  /** Resolves when the registry knows that the next owner must read `version` [owner-can-read-state]. Rejects with TakenBack. */
   async announce({ key, epoch }: Place, version: number, signal: AbortSignal): Promise<void> {
     for (;;) {
       signal.throwIfAborted()
-      const registry = this.#mesh.registry!
+      const registry = registryOf(this.#mesh)
       const shard = registry.shards.of(key)
       if (version <= (shard?.version ?? 0)) return
       if (shard && awaitsOlderClass(registry, shard, version)) throw new TakenBack(typeOfActor(key), version)
@@ -237,7 +225,7 @@ export class ShardReports {
   /** Lets every peer log who made the admin call. */
   audit(action: AuditedCall['action'], { actor, id: { caller } }: CallFrame): Promise<void> {
     const by = peerOfBoot(isBoot(caller) ? caller : this.#boot)
-    return this.#briefly(this.#audits.add(null, { action, actor, by }))
+    return this.#waitBriefly(this.#audits.add(null, { action, actor, by }))
   }
 
   /** An operator has restarted, restored or deleted the actor, so its quarantined work gets another chance. */
@@ -247,18 +235,18 @@ export class ShardReports {
       .filter((poisonCheck) => poisonCheck.actor === key)
       .map(({ method, args }) => ({ actor: key, epoch, method, args }))
     const told = this.status(actor, log)
-    if (works.length > 0) await this.#briefly(this.#tell({ kind: 'tried', boot: this.#boot, works }))
+    if (works.length > 0) await this.#waitBriefly(this.#tell({ kind: 'tried', boot: this.#boot, works }))
     await told
   }
 
-  /** Reports a deletion whose tombstone is acknowledged. `hasCalled`: other actors may remember it as a sender. */
+  /** Reports a deletion whose tombstone is acknowledged. `hasCalled`: other actors may still keep results for this actor. */
   async ended(actor: ActorEntry, tombstone: ActorLog, hasCalled: boolean): Promise<void> {
     const { key, incarnation } = actor
-    const shard = this.#mesh.registry!.shards.keyOf(key)
+    const shard = registryOf(this.#mesh).shards.keyOf(key)
     if (hasCalled) void this.#senders.add(null, digestOfSender(actorCaller(key, incarnation)))
     const told = this.status(actor, tombstone)
     if (isHashed(shard)) this.#ended.set(shard, Math.max(incarnation, this.#ended.get(shard) ?? 0))
-    else await this.#briefly(this.occupy(actor, 'tombstone'))
+    else await this.#waitBriefly(this.occupy(actor, 'tombstone'))
     await told
   }
 
@@ -275,7 +263,7 @@ export class ShardReports {
     if (!isReserved()) await unlessAborted(signal, new Promise(() => {}), () => signal.reason)
   }
 
-  /** The commands for one shard are applied in the order of these calls. */
+  /** Tells the registry what a dedicated shard holds. The commands for one shard are applied in the order of these calls. */
   async occupy(
     { key: shard, epoch }: Place,
     by: (Command & { kind: 'occupy' })['by'],
@@ -303,7 +291,7 @@ export class ShardReports {
     if (!this.#stopped) await this.#mesh.command(command, NO_LIMIT_MS).catch(() => {})
   }
 
-  async #briefly(told: Promise<unknown>): Promise<void> {
+  async #waitBriefly(told: Promise<unknown>): Promise<void> {
     await within(this.#clock, told, PATIENCE_MS, undefined)
   }
 }

@@ -8,19 +8,17 @@
 
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { toFrame } from '../messages/remote-error.ts'
-import type { ActorEntry } from '../type/actor-entry.ts'
-import { isStandIn } from '../type/actor-entry.ts'
+import { type ActorEntry, isStandIn } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
-import type { LiveActorInit } from './live-actor-init.ts'
+import type { HostedActor } from './live-actor-init.ts'
 import type { PendingCall } from './pending-calls.ts'
 import { quarantinedError, workOf } from './poison-checks.ts'
+import type { HostServices } from './services.ts'
 
-/** Enough to make the commits cheap, and few enough to find the culprit if their host is lost. */
+/** The most suspects in one registration: enough to save registry commits, and few enough to find the culprit after a crash. */
 const MAX_TRIED_TOGETHER = 32
 
-type Actor = Pick<LiveActorInit, 'entry' | 'info' | 'services'>
-
-export function isSuspect(actor: Actor, call: PendingCall): boolean {
+export function isSuspect(actor: HostedActor, call: PendingCall): boolean {
   if (call.endPoisonCheck !== undefined || isReserved(actor.info.name)) return false
   return (
     (!isStandIn(actor.entry) && mayBeRetry(actor.entry, actor.services, call.frame)) || isBlamed(actor, call)
@@ -30,17 +28,17 @@ export function isSuspect(actor: Actor, call: PendingCall): boolean {
 /** Whether the call may have been at a host that was lost [client-repeat-is-suspect]. */
 export const mayBeRetry = (
   entry: ActorEntry,
-  { mesh }: Actor['services'],
+  { mesh }: HostServices,
   { lost = 0, key }: CallFrame,
 ): boolean => lost > 0 || (key !== undefined && mesh.registry?.shards.of(entry.key)?.crashes !== undefined)
 
-const isBlamed = ({ entry, services }: Actor, { frame }: PendingCall): boolean =>
+const isBlamed = ({ entry, services }: HostedActor, { frame }: PendingCall): boolean =>
   services.poisonChecks.lostWith(entry, () => workOf(frame)) > 0
 
-/** Registers a suspect while its actor starts. Returns `reply`, wrapped to end the check. */
-export function expecting(
+/** Registers a suspect while its actor starts. Returns `reply`, wrapped so that the final answer ends the poison check. */
+export function expectSuspect(
   entry: ActorEntry,
-  services: Actor['services'],
+  services: HostServices,
   frame: CallFrame,
   reply: Reply,
 ): Reply {
@@ -54,9 +52,9 @@ export function expecting(
   }
 }
 
-/** Registers the call, in one batch with the suspects queued behind it. Resolves with its refusal if it is quarantined. */
+/** Registers the call, in one batch with the suspects queued behind it. Resolves with a refusal if the call is quarantined. */
 export async function registerSuspect(
-  actor: Actor,
+  actor: HostedActor,
   call: PendingCall,
   waiting: Iterable<PendingCall>,
   isOver: () => boolean,

@@ -18,12 +18,11 @@ import { UnfitState, whySchemaRefuses } from '../execute/migration.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
-import type { ActorEntry } from '../type/actor-entry.ts'
 import { DELETE, IMPORT, RESTART, RESTORE } from '../type/reserved.ts'
-import type { TypeInfo } from '../type/type-info.ts'
+import type { HostedActor } from './live-actor-init.ts'
 import type { HostServices } from './services.ts'
 
-/** Whether the call works without an object. A deletion in a transaction needs one, like all its calls. */
+/** Whether the call restarts, deletes or restores, and so needs no object. A deletion in a transaction does need the object. */
 export const isAdminCall = ({ system, method, transaction }: CallFrame): boolean =>
   system === true &&
   transaction === undefined &&
@@ -34,7 +33,7 @@ export interface AdminCallOptions {
   readonly keepName: boolean
 }
 
-/** Options are small. Anything larger is a state, which is decoded only once. */
+/** Larger arguments are no options but a state, which is too costly to decode just to look for options. */
 const SMALL_BYTES = 64
 
 function smallArgumentOf({ args }: CallFrame): unknown {
@@ -50,35 +49,35 @@ export function optionsOfAdminCall(frame: CallFrame): AdminCallOptions {
   return { force: force === true, keepName: keepName === true }
 }
 
-/** The changes that delete an actor. For a provisional one, they also drop the sends of its `onActivate`. */
-export function endOf(log: ActorLog, keepName = isKept(log)): readonly TaskQueueChange[] {
+/** The changes that delete an actor. For a provisional actor, they also drop the sends of its `onActivate`. */
+export function deletionOf(log: ActorLog, keepName = isKept(log)): readonly TaskQueueChange[] {
   const { absence, taskQueue } = log
   const held =
     absence === 'provisional' ? [...taskQueue.sends()].filter(({ target }) => target !== DEAD_LETTERS) : []
   return [...held.map(({ n }): TaskQueueChange => ['answered', n]), ['deleted', keepName]]
 }
 
-/** A state as calls carry it. */
+/** A state as a restore or an import sends it. */
 export interface SentState extends Omit<StoredState, 'state'> {
   readonly state: Uint8Array
-  /** The encoded arguments of its constructor, if it has any. */
+  /** The encoded arguments of the actor's constructor, if there are any. */
   readonly init?: Uint8Array | undefined
   /** Sets the alarms and sections of a former incarnation. */
   readonly alarms?: readonly TaskQueueChange[] | undefined
-  /** False: only if there is no such actor. Otherwise the call fails with the code {@link EXISTS}. */
+  /** If false, the call fails with the code {@link EXISTS} when the actor exists. */
   readonly mayReplace?: boolean | undefined
-  /** The names of actors that are restored with it. Their present unique values are no obstacle [swaps-go-together]. */
+  /** The names of the actors that are restored together. Their present unique values are no obstacle [swaps-go-together]. */
   readonly partners?: readonly string[] | undefined
-  /** Nothing is written. If all checks pass, the call fails with the code {@link FITS}. */
+  /** If true, nothing is written: once all checks have passed, the call fails with the code {@link FITS}. */
   readonly isTrial?: boolean | undefined
-  /** The actor's own record that had this state, for the history. */
+  /** The number of the actor's own record that had this state, for the label in the history. */
   readonly record?: number | undefined
 }
 
 export const EXISTS = 'EXISTS'
 export const FITS = 'FITS'
 
-/** Follows the last check of a restore. */
+/** Throws {@link FITS} if the restore is only a trial. Call this after the last check, and before anything is written. */
 export function endTrial({ isTrial }: Replacement): void {
   if (isTrial) throw new MeshError(FITS, 'the state would fit', { executed: 'no' })
 }
@@ -95,41 +94,27 @@ const sentState = object<SentState>({
   record: optional(count),
 })
 
-export const toSend = ({
-  state,
-  version,
-  fields,
-  init,
-}: StoredState & Pick<SentState, 'init'>): SentState => ({
-  ...(init && { init }),
-  state: encode(state),
-  version,
-  fields,
-})
-
-interface Actor {
-  readonly entry: ActorEntry
-  readonly info: TypeInfo
-  readonly services: HostServices
+export function toSend({ state, version, fields, init }: StoredState & Pick<SentState, 'init'>): SentState {
+  return { ...(init && { init }), state: encode(state), version, fields }
 }
 
 /** What `#restore` or `#import` gives an actor. */
 export interface Replacement extends Pick<SentState, 'mayReplace' | 'partners' | 'isTrial'> {
   /** For the history. */
   readonly label: string
-  /** In the shape of the class. */
+  /** The state, converted to the present version of the class. */
   readonly stored: Stored
   readonly alarms: readonly TaskQueueChange[]
 }
 
-/** Reads the state that the call brings. The current state plays no part. */
-export async function replacementIn(frame: CallFrame, actor: Actor): Promise<Replacement> {
+/** Decodes, converts and checks the state that a restore brings. The actor's current state plays no part. */
+export async function replacementIn(frame: CallFrame, actor: HostedActor): Promise<Replacement> {
   const { entry, services } = actor
   const { makeRef } = services
   const [source] = decodeUser(frame.args, makeRef) as readonly unknown[]
   const read = (value: unknown): SentState => {
     const sent = sentState(value)
-    TaskQueue.from([0, sent.alarms ?? []]).sections.readAll(services.sections) // Or the commit would fail halfway.
+    TaskQueue.from([0, sent.alarms ?? []]).sections.readAll(services.sections) // Now, or the commit could fail halfway.
     return sent
   }
   const sent = tryRead(read, source)
@@ -147,21 +132,23 @@ export async function replacementIn(frame: CallFrame, actor: Actor): Promise<Rep
   return { label, stored, alarms, mayReplace, partners, isTrial }
 }
 
-/** An earlier state in the shape of the class. Rejects with BadInputError. */
+/** Converts an earlier state to the present version of the class. Rejects with BadInputError. */
 export async function currentOf(
   {
     entry,
     info,
-    services: { shapes },
-  }: Omit<Actor, 'services'> & { readonly services: Pick<HostServices, 'shapes'> },
+    services,
+  }: Omit<HostedActor, 'services'> & { readonly services: Pick<HostServices, 'shapes'> },
   earlier: Stored,
   origin: Origin = { actor: entry.key, method: RESTORE },
 ): Promise<Stored> {
   try {
-    return shapes.fits(info, earlier) ? earlier : await shapes.previewFor(info, origin, earlier)
+    return services.shapes.fits(info, earlier)
+      ? earlier
+      : await services.shapes.previewFor(info, origin, earlier)
   } catch (error) {
     if (!(error instanceof UnfitState)) throw error
-    if (earlier.version === info.version) return earlier // Its constructor fails, which a later release may mend.
+    if (earlier.version === info.version) return earlier // Only the constructor fails, which a release may mend.
     throw new BadInputError(`restoring it failed: ${error.message}`)
   }
 }
@@ -176,8 +163,8 @@ export function encodeWithin({ limits }: HostServices, value: unknown): Uint8Arr
 export const replacing = (state: object): Patch => [VALUE, state]
 
 /**
- * Restored alarms replace those for the same methods, which a recreated actor may have set again. No call goes on from a
- * checkpoint whose state is gone.
+ * The changes of the task queue for a restore. Restored alarms replace those for the same methods, which a recreated actor may
+ * have set again. Checkpoints are marked as replaced, because no call may go on from a state that is gone.
  */
 export function tasksOfRestore(taskQueue: TaskQueue, { alarms }: Replacement): readonly TaskQueueChange[] {
   const methods = new Set(alarms.flatMap((change) => (change[0] === 'set' ? change[4] : [])))

@@ -4,6 +4,7 @@ import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import { patched } from '../../../checkpoint/records/patches.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import { TaskQueue, type TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { currentScope } from '../call/scope.ts'
 import { difference, encodePatch } from '../draft/diff.ts'
 import { stateAfter } from '../draft/draft.ts'
@@ -19,7 +20,7 @@ import { blamedFor } from './poison-checks.ts'
 export class Tentative {
   /** The number of calls that have changed something. */
   writes = 0
-  /** The last of their methods, for the history. */
+  /** The method of the last such call, for the label in the history. */
   method = ''
   readonly tasks: TaskQueueChange[] = []
   /** The claims of all changes so far, which are taken only at the commit (guards.ts). */
@@ -29,7 +30,7 @@ export class Tentative {
   readonly #parts: ActorParts
   readonly #patches: Uint8Array[] = []
   #bytes = 0
-  /** Shares all that is unchanged with the actor's state. It is made only for a second call, which most never get. */
+  /** The state after the first `patches` patches, sharing all that is unchanged. Made only for a second call, which is rare. */
   #fork: { readonly state: object; readonly patches: number } | undefined
   #moves: { readonly value: Uint8Array | undefined } | undefined
 
@@ -48,9 +49,9 @@ export class Tentative {
   get #state(): object {
     const { log, services } = this.#parts
     let { state, patches } = this.#fork ?? { state: log.state, patches: 0 }
-    for (; patches < this.#patches.length; patches++)
-      state = patched(state, decodePatch(this.#patches[patches]!, services.makeRef)!, new WeakSet()) as object
-    if (patches > 0) this.#fork = { state, patches }
+    for (const bytes of this.#patches.slice(patches))
+      state = patched(state, must(decodePatch(bytes, services.makeRef), 'a patch'), new WeakSet()) as object
+    if (this.#patches.length > 0) this.#fork = { state, patches: this.#patches.length }
     return state
   }
 
@@ -69,7 +70,7 @@ export class Tentative {
     return fork
   }
 
-  /** All changes of the state in one. */
+  /** All changes of the state, as one encoded patch. */
   get patches(): Uint8Array | undefined {
     if (this.#patches.length <= 1) return this.#patches[0]
     const { state } = this.#parts.log
@@ -77,7 +78,7 @@ export class Tentative {
     return patch && encodePatch(state, patch)
   }
 
-  /** The rows that all changes together move (transaction/ranges.ts). Ask for them only after the last change. */
+  /** The index rows that all changes together move (transaction/ranges.ts). Cached, so ask only after the last change. */
   get moves(): Uint8Array | undefined {
     const { entry, log, services } = this.#parts
     if (this.#patches.length === 0 && this.exists === !log.absence) return undefined
@@ -91,7 +92,7 @@ export class Tentative {
     return this.#moves.value
   }
 
-  /** The state after all changes, without the copies that a fork would make for the only one. */
+  /** The state after all changes. For a single patch, this avoids the copies that `#state` would make. */
   get #view(): object {
     const { log, services } = this.#parts
     const [patch, ...more] = this.#patches
@@ -100,7 +101,7 @@ export class Tentative {
       : stateAfter(log.state, patch && decodePatch(patch, services.makeRef))
   }
 
-  /** Adds the change of a call that has returned. Throws, and adds nothing, if it is too large or a guard refuses it. */
+  /** Adds the change of a call that has returned. Throws, and adds nothing, if the change is too large or a guard refuses it. */
   add(
     call: Pick<CallFrame, 'method' | 'args' | 'id'>,
     patches: Uint8Array | undefined,
@@ -126,7 +127,7 @@ export class Tentative {
     this.writes++
   }
 
-  /** Throws DiskFullError [full-disk-refuses-growth]. Once a change is prepared, nothing may refuse it any more. */
+  /** Throws DiskFullError [full-disk-refuses-growth]. Call this before the vote, because nothing may refuse a prepared change. */
   checkRoom(): void {
     const { log, services } = this.#parts
     const { quota } = services.mesh

@@ -9,6 +9,7 @@
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { placeOf } from '../../../checkpoint/records/key-table.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
 import { lockTaken } from '../../api/channels.ts'
 import {
   ActorUnavailableError,
@@ -32,9 +33,9 @@ import { Branch, type BranchParts, failed } from './branch.ts'
 import type { Later } from './execution.ts'
 import { diskFullAnswer } from './full-disk.ts'
 import { actorHere } from './measured.ts'
-import { MOVING, type PendingCall } from './pending-calls.ts'
+import { attemptIn, MOVING, type PendingCall } from './pending-calls.ts'
 
-/** A late call of an attempt whose branch has ended would lock the actor in vain. Such calls come within moments. */
+/** So many ended attempts are remembered, so that their late calls, which come within moments, do not lock the actor in vain. */
 const ENDED_ATTEMPTS = 16
 
 export class Transactions {
@@ -42,14 +43,14 @@ export class Transactions {
   #branch: Branch | undefined
   /** The attempts that have had the lock. */
   readonly #locked = new Recent(ENDED_ATTEMPTS)
-  /** The calls of declared methods, from their first attempt to their end. */
+  /** The calls of methods in `options.transactions`, from their first attempt to their end. */
   readonly #roots = new Map<PendingCall, Transaction>()
 
   constructor(parts: BranchParts) {
     this.#parts = parts
   }
 
-  /** The one that has the lock. */
+  /** The branch that has the actor's lock. */
   get branch(): Branch | undefined {
     return this.#branch?.isOver ? undefined : this.#branch
   }
@@ -58,7 +59,7 @@ export class Transactions {
     return this.#roots.size > 0
   }
 
-  /** [attempts-keep-order] */
+  /** Whether the call has to wait for an unfinished transaction with the same caller or key [attempts-keep-order]. */
   holds({ id, key, chain, transaction }: CallFrame): boolean {
     if (transaction !== undefined) return false
     return this.#roots.keys().some(({ frame: root, isRecorded }) => {
@@ -69,19 +70,19 @@ export class Transactions {
     })
   }
 
-  /** False for a call whose attempt has lost its lock here, or that cannot be the first one. It has been answered then. */
+  /** False, after answering the call, if its attempt has lost the lock here, or it asks to commit an attempt without the lock. */
   admits(call: PendingCall): boolean {
     const { frame } = call
     if (this.branch?.has(frame)) return true
-    const isLost = frame.method === COMMIT || this.#locked.has(nameOfAttempt(frame.transaction!))
+    const isLost = frame.method === COMMIT || this.#locked.has(nameOfAttempt(attemptIn(call)))
     if (isLost) this.#parts.pending.answer(call, failed(CONFLICT))
     return !isLost
   }
 
-  /** For the first call of an attempt, in its turn. Resolves when the turn is free again. */
+  /** Gives the lock to the attempt whose first call has its turn. Resolves when the turn is free again. */
   lock(call: PendingCall): Later {
     if (!this.admits(call)) return undefined
-    const branch = this.#open(new Branch(this.#parts, call.frame.transaction!, call.frame), call)
+    const branch = this.#open(new Branch(this.#parts, attemptIn(call), call.frame), call)
     branch.take(call)
     branch.arrived(call)
     return branch.ended
@@ -89,6 +90,7 @@ export class Transactions {
 
   #open(branch: Branch, { arrivedAt }: PendingCall): Branch {
     const { entry, services } = this.#parts
+    invariant(this.branch === undefined, '[one-write-at-a-time]: only one transaction has the lock')
     if (!isStandIn(entry)) this.#locked.add(branch.name, true)
     if (lockTaken.hasSubscribers)
       lockTaken.publish({
@@ -106,11 +108,13 @@ export class Transactions {
     if (frame.transaction === undefined)
       return this.#roots.has(call) ? this.#attempt(call) : this.#begin(call)
     if (!branch?.has(frame)) return void this.#parts.pending.answer(call, failed(CONFLICT))
-    return frame.method === COMMIT ? this.#commitForApp(call, branch).catch(this.#broke) : branch.join(call)
+    return frame.method === COMMIT
+      ? this.#commitForApp(call, branch).catch(this.#loseObject)
+      : branch.join(call)
   }
 
-  /** The next object finds in the log how far the commit has come. */
-  readonly #broke = (error: unknown): void =>
+  /** Gives the object up after an unexpected error. The next object finds in the log how far the commit has come. */
+  readonly #loseObject = (error: unknown): void =>
     this.#parts.lost(`a transaction could not go on: ${textOf(error)}`)
 
   async #commitForApp(call: PendingCall, branch: Branch): Promise<void> {
@@ -133,7 +137,7 @@ export class Transactions {
     pending.answer(call, failed(failure))
   }
 
-  /** Resolves with undefined if the call has its record, or needs none. */
+  /** Commits with this actor as the primary. Resolves with the failure, or with undefined once the call is concluded. */
   async #commit(call: PendingCall, branch: Branch, calls: TransactionCalls, result: Uint8Array) {
     const { entry, log, services, execution } = this.#parts
     const voting = new Voting(services.coordinator.steps, calls, entry.key)
@@ -159,7 +163,7 @@ export class Transactions {
     const decision: TaskQueueChange[] =
       writers.length === 0 ? [] : [['decided', log.sequence + 1, branch.name, writers, stamp]]
     if (log.taskQueue.prepared) decision.push(['resolved'])
-    // [decision-is-one-record]
+    // The call's own record is the decision, so a repeat finds all of the transaction or nothing [decision-is-one-record].
     execution.conclude(call, { result, patches, hasCalledOut: true }, [...decision, ...tasks], method)
     if (movesRows) {
       const durable = log.whenDurable(log.sequence)
@@ -172,7 +176,7 @@ export class Transactions {
 
   // The root
 
-  /** The first attempt has the turn already. Resolves when that is free again, while further attempts go on. */
+  /** Begins a root's transaction in the call's turn. Resolves when that turn is free again, though more attempts may follow. */
   #begin(call: PendingCall): Later {
     const { entry, info, services } = this.#parts
     const { clock, coordinator } = services
@@ -190,8 +194,8 @@ export class Transactions {
     const branch = this.#open(new Branch(this.#parts, attempt, frame, waits), call)
     call.cancellation.listen(() => transaction.cancel(cancelled()))
     this.#roots.set(call, transaction)
-    const insisting = this.#insist(call, transaction).catch(this.#broke)
-    void insisting.finally(() => {
+    const attempts = this.#runAttempts(call, transaction).catch(this.#loseObject)
+    void attempts.finally(() => {
       transaction.end()
       call.isRetrying = false
       this.#roots.delete(call)
@@ -200,24 +204,24 @@ export class Transactions {
     return branch.ended
   }
 
-  async #insist(call: PendingCall, transaction: Transaction): Promise<void> {
+  async #runAttempts(call: PendingCall, transaction: Transaction): Promise<void> {
     const { pending, services, execution, isActive } = this.#parts
     const isPatient = (): boolean => call.deadline - services.clock.now() > NO_LIMIT_MS / 2
     for (let run = (): Later => this.#attempt(call); ; run = () => this.#parts.run(call)) {
       const { calls } = transaction
       const branch = this.branch?.name === calls.name ? this.branch : undefined
       if (branch && !calls.failure) await branch.within(call, run)
-      // Another run of the same work has answered it meanwhile, or the lock was that of another object.
+      // The method did not run: another run of the same work has answered the call, or the lock belongs to another object.
       const isSkipped = calls.failure === undefined && !transaction.isVoting
       if (isSkipped) calls.fail(CONFLICT)
       if (isSkipped && branch === undefined) pending.answer(call, MOVING)
       const { failure } = calls
       if (failure !== undefined) branch?.abort()
       if (failure === undefined || isSkipped || !pending.has(call)) return
-      // A stop waits only for an attempt that has the lock. Any other may record nothing now [nothing-after-hand-over].
+      // A stop waits only for an attempt that has the lock. Any other attempt must record nothing now [nothing-after-hand-over].
       if (!isActive() && (branch === undefined || failure.setback === 'conflict'))
         return pending.answer(call, MOVING)
-      // [outage-uses-no-attempt]
+      // A call without a time limit waits for an unavailable participant, however long that takes [outage-uses-no-attempt].
       const isOutage = failure.error instanceof ActorUnavailableError && isPatient()
       const final = isOutage ? undefined : transaction.verdict(failure)
       if (final?.error instanceof DiskFullError || final?.error instanceof ArchiveTakenOverError)
@@ -228,10 +232,10 @@ export class Transactions {
     }
   }
 
-  /** Runs the root's method, and commits. Any failure is in the transaction's calls. */
+  /** Runs the root's method, and commits. A failure ends up in `transaction.calls.failure`. */
   async #attempt(call: PendingCall): Promise<void> {
     const { entry, services } = this.#parts
-    const transaction = this.#roots.get(call)!
+    const transaction = must(this.#roots.get(call), 'the transaction of a root call')
     const { calls } = transaction
     const { branch } = this
     if (branch?.name !== calls.name) return calls.fail(CONFLICT)
@@ -245,13 +249,13 @@ export class Transactions {
     if (failure !== undefined) calls.fail(branch.isOver ? CONFLICT : failure)
   }
 
-  /** The object is given up. */
+  /** Call this when the object is given up. Frees the lock, and writes nothing. */
   stop(): void {
     this.#branch?.end(false)
   }
 }
 
-/** An error of the root's method, which has its frame already. */
+/** Wraps an error of the root's method, which is an `ErrorFrame` already. */
 class Thrown {
   readonly frame: ErrorFrame
   constructor(frame: ErrorFrame) {

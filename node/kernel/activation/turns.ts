@@ -25,12 +25,12 @@ export class ActorTurns {
     this.#pause = pause
   }
 
-  /** Whether work may begin now. Otherwise it has to {@link wait}. */
+  /** Whether work may begin now. Otherwise the work has to {@link wait}. */
   get isFree(): boolean {
     return this.#waiting.size === 0 && this.#hasRoom
   }
 
-  /** For how long the first in the queue has waited. */
+  /** How long the oldest waiting work has waited, in milliseconds. */
   get waitedMs(): number {
     const first = this.#waiting.first
     return first === undefined ? 0 : this.#clock.now() - first.since
@@ -45,14 +45,14 @@ export class ActorTurns {
     return result
   }
 
-  /** Calls `go` in its turn, never at once. It may then {@link run} one piece of work. */
+  /** Calls `go` in its turn, never at once. `go` may then {@link run} one piece of work. */
   wait(go: () => void): void {
     const since = this.#clock.now()
     this.#waiting.push({ since, go })
     this.#begin(since)
   }
 
-  /** Runs the work at once if it may, and otherwise in its turn. */
+  /** Runs the work at once if the slice has room, and otherwise in its turn. */
   take<Result>(work: () => Result | Promise<Result>): Result | Promise<Result> {
     if (this.isFree) return this.run(work)
     return new Promise((resolve) => this.wait(() => resolve(this.run(work))))

@@ -158,7 +158,7 @@ export class Host {
   /** What the calls of the actors here are doing. */
   *activity(): Iterable<readonly [ActorKey, Activity]> {
     for (const key of this.#init.backlog.actors) {
-      const activity = this.#activations.get(key)?.pending.activity()
+      const activity = this.#activations.get(key)?.activity()
       if (activity !== undefined) yield [key, activity]
     }
   }
@@ -196,7 +196,12 @@ export class Host {
     if (activation === undefined) return undefined
     const { pending, log } = activation
     const unsaved = log.saved?.unsaved ?? 0
-    return { ...(pending.activity() ?? IDLE), running: activation.runs(), problem: pending.problem, unsaved }
+    return {
+      ...(activation.activity() ?? IDLE),
+      running: activation.runs(),
+      problem: pending.problem,
+      unsaved,
+    }
   }
 
   /** Writes what the actor has deferred, and waits up to {@link SAVE_MS} until it is durable. */

@@ -44,7 +44,7 @@ import { decode, decodePatch, encode } from '../../../checkpoint/records/codec.t
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { PublicError, WorkflowCancelledError } from '../../api/errors.ts'
 import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
-import { convertFor } from '../../kernel/activation/held-work.ts'
+import { convertFor } from '../../kernel/activation/converter.ts'
 import { workOf } from '../../kernel/activation/poison-checks.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
 import { postponedFor } from '../../kernel/call/retries.ts'
