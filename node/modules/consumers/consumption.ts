@@ -1,13 +1,13 @@
 // One consumer at work, from the grant of its lease until that ends: it reads the feed, calls the app's code, and saves its
 // position. pending-changes.ts chooses the batches.
 //
-// - [outage-makes-no-letters] An error does not say whether the change or the outside system is at fault. So after the last
-//   attempt, the handler gets a change again that it has accepted before. Only if that succeeds, and the failing one then
-//   fails once more, does it become a dead letter.
+// - [outage-makes-no-letters] An error does not say whether the change or the outside system is at fault. So before the last
+//   attempt, the handler gets a probe: a change that it has accepted before. Only if the probe succeeds, and the failing change
+//   then fails once more, does that change become a dead letter.
 // - [letter-has-no-state] A dead letter only names its actor. Its retry reads the present state, between two passes, when no
 //   older state can be on its way. A later change that succeeds withdraws the letter.
-// - [deadly-change-is-singled-out] After a batch has ended its host, the next host gets the changes one by one. One that has
-//   ended a host alone becomes a dead letter without another attempt, so that the others go on.
+// - [deadly-change-is-singled-out] After a batch has crashed its host, the next host gets the changes one by one. A change that
+//   has crashed a host alone becomes a dead letter without another attempt, so that the others go on.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { actorKey, nameOfActor } from '../../../mesh/ids.ts'
@@ -28,7 +28,7 @@ import type { Lease, Position } from './leases.ts'
 import { type Pending, PendingChanges } from './pending-changes.ts'
 
 const BATCH_BYTES = 4 * 1024 * 1024
-/** With nothing due, only an event ends a rest. */
+/** How long `#rest` waits if no retry is due. In practice, a change or the end of the lease wakes it before. */
 const REST_MS = 3600_000
 
 const OUTDATED = new Error('the lease is over')
@@ -38,13 +38,13 @@ const DEADLY = causeOf(
   ),
 )
 
-/** A newer state of the same actor is another batch. */
+/** Identifies a batch that has crashed a host. It includes the states, so a newer state of the same actor is tried again. */
 export const encodeBatch = (changes: readonly ConsumedChange[]): Uint8Array =>
   encode(changes.map(({ name, state }) => [name, state]))
 
 export interface ConsumerParts extends Pick<KernelParts, 'mesh' | 'clock' | 'logger'> {
   readonly reader: (consumer: Declared, after: string | undefined) => ChangeReader
-  /** Both reach the only actor of a built-in type. By default, a call waits for it without a limit. */
+  /** `call` and `watch` reach the only actor of a built-in type. By default, a call has no time limit. */
   readonly call: (type: string, method: string, args: unknown[], timeoutMs?: number) => Promise<unknown>
   readonly watch: (type: string, method: string, args: unknown[]) => Watch<unknown>
 }
@@ -52,9 +52,9 @@ export interface ConsumerParts extends Pick<KernelParts, 'mesh' | 'clock' | 'log
 export interface ConsumptionInit extends ConsumerParts {
   readonly consumer: Declared
   readonly lease: Lease
-  /** Undefined if the lease is over. */
+  /** Stores the position, and renews the lease. Undefined if the lease is over. */
   readonly save: (position: Position, hasTriedAll: boolean) => Promise<Lease | undefined>
-  /** Runs code of the app, within its time. */
+  /** Runs `handle` or `reset` of the app, within the consumer's `timeoutMs`. */
   readonly invoke: (
     code: (context: ConsumerContext) => unknown,
     token: number,
@@ -65,7 +65,7 @@ export interface ConsumptionInit extends ConsumerParts {
 }
 
 export class Consumption {
-  /** It waits for a change, or for the end of a pause. */
+  /** Whether the consumer waits for a change, or for the end of a pause. */
   isResting = false
   readonly #init: ConsumptionInit
   readonly #reader: ChangeReader
@@ -75,22 +75,22 @@ export class Consumption {
   readonly #over = new AbortController()
   readonly #signal: AbortSignal
   #lease: Lease
-  /** After all that was read. Its `behindSince` is undefined while the feed has nothing new. */
-  #read: Position
+  /** The position after all that was read, handled or not. Its `behindSince` is undefined while the feed has nothing new. */
+  #readUpTo: Position
   #pass: AsyncGenerator<SizedChange & { readonly cursor: string }> | undefined
   #hasSavedPass = false
   #cause = ''
   #letterWatch: Watch<unknown> | undefined
   /** The dead letters of this consumer, by the names of their actors. */
   #letters = new Map<string, ChangeLetter>()
-  /** The IDs of the retried letters that have become pending. */
-  #taken = new Set<number>()
+  /** The IDs of the retried dead letters whose changes are in `#pending` already. */
+  #pendingLetters = new Set<number>()
 
   constructor(init: ConsumptionInit) {
     const { consumer, lease, clock, stop } = init
     this.#init = init
     this.#lease = lease
-    this.#read = { cursor: lease.cursor, behindSince: lease.behindSince ?? clock.wall() }
+    this.#readUpTo = { cursor: lease.cursor, behindSince: lease.behindSince ?? clock.wall() }
     this.#reader = init.reader(consumer, lease.cursor)
     this.#pending = new PendingChanges(consumer, lease.blame?.culprit !== undefined)
     this.#woken = new Signal(clock)
@@ -113,7 +113,7 @@ export class Consumption {
   }
 
   get #position(): Position {
-    return this.#pending.position ?? this.#read
+    return this.#pending.position ?? this.#readUpTo
   }
 
   /** Resolves when it was stopped, or needs another lease. Rejects if the feed or a built-in actor fails. */
@@ -124,7 +124,7 @@ export class Consumption {
         if (resets > this.#lease.resets) this.#over.abort(OUTDATED)
       })
       await mesh.catchUp()
-      // With that actor, each deletion in the mesh costs a call. So it is not created before there is a letter.
+      // Do not create the actor of the dead letters by watching it: once it exists, each deletion in the mesh costs a call to it.
       if (mesh.registry!.shards.has(DEAD_LETTERS)) await this.#loadLetters()
       if (this.#lease.cursor === undefined) await this.#reset()
       await this.#follow()
@@ -142,7 +142,7 @@ export class Consumption {
 
   async #reset(): Promise<void> {
     const { code } = this.#init.consumer
-    do await this.#pause()
+    do await this.#awaitPause()
     while (await this.#attempt([], [], (context) => code.reset(context)))
     await this.#withdraw([...this.#letters.keys()])
   }
@@ -151,7 +151,7 @@ export class Consumption {
     const pending = this.#pending
     // Retries and other work take turns, so that neither holds up the other.
     for (let mayRetry = true; ; ) {
-      await this.#pause()
+      await this.#awaitPause()
       const { nextRetry, nextBatch } = pending
       const dueInMs = (nextRetry?.dueAt ?? Infinity) - this.#init.clock.now()
       const isRetry: boolean = mayRetry && dueInMs <= 0
@@ -162,49 +162,52 @@ export class Consumption {
       else if (isRetry) await this.#retry(nextRetry!)
       else if (nextBatch.length > 0) await this.#handle(nextBatch)
       else if (retried?.length && !pending.isFull) await this.#takeLetters(retried)
-      else if (this.#read.behindSince !== undefined && !pending.isFull) await this.#readBatch()
+      else if (this.#readUpTo.behindSince !== undefined && !pending.isFull) await this.#readBatch()
       else if (dueInMs > 0) await this.#rest(Math.min(dueInMs, REST_MS))
     }
   }
 
   async #readBatch(): Promise<void> {
     const { consumer, clock } = this.#init
-    const before = this.#read
+    const before = this.#readUpTo
     if (this.#pass === undefined && this.#hasSavedPass) await sleep(clock, PACE_MS)
     this.#pass ??= this.#reader.pass({ follow: true, flush: !this.#hasSavedPass, signal: this.#signal })
     for (let count = 0, bytes = 0; count < consumer.batchSize && bytes < BATCH_BYTES; count++) {
       const { done, value } = await this.#unlessOver(this.#pass.next())
       if (done) {
         this.#pass = undefined
-        this.#read = { cursor: this.#reader.cursor, behindSince: undefined }
+        this.#readUpTo = { cursor: this.#reader.cursor, behindSince: undefined }
         void this.#reader.changed().then(() => {
-          this.#read = { ...this.#read, behindSince: clock.wall() }
+          this.#readUpTo = { ...this.#readUpTo, behindSince: clock.wall() }
           this.#wake()
         })
-        // A cursor that has missed nothing stays good, so a quiet feed needs no writes.
+        // An old cursor stays valid if no change has followed it, so a quiet feed saves nothing.
         const isStale = !this.#hasSavedPass || this.#lease.behindSince !== undefined
         this.#hasSavedPass = true
-        if (isStale && this.#pending.position === undefined) await this.#save(this.#read)
+        if (isStale && this.#pending.position === undefined) await this.#save(this.#readUpTo)
         return
       }
       this.#pending.add(value, before)
-      this.#read = { ...before, cursor: value.cursor }
+      this.#readUpTo = { ...before, cursor: value.cursor }
       bytes += value.bytes
     }
   }
 
-  /** [outage-makes-no-letters] */
+  /** Tries a change again that has failed alone. A probe precedes its last attempt [outage-makes-no-letters]. */
   async #retry(change: Pending): Promise<void> {
     const { consumer } = this.#init
     const { probe } = this.#pending
     const isLast = change.failures + 1 >= consumer.retry.attempts && probe !== undefined
     const isUp = isLast && (await this.#handle([], [probe])) === undefined
-    await this.#pause()
+    await this.#awaitPause()
     const failure = await this.#handle([change])
     if (isUp && failure !== undefined) await this.#keepLetter(change, failure)
   }
 
-  /** [deadly-change-is-singled-out]. Without room for its letter, the change waits like one that has thrown. */
+  /**
+   * Makes a dead letter of a change that has crashed a host [deadly-change-is-singled-out]. Without room for the letter, the
+   * change waits as if it had thrown.
+   */
   async #singleOut(change: Pending): Promise<void> {
     if (await this.#keepLetter(change, DEADLY)) return
     this.#cause = DEADLY.cause
@@ -237,7 +240,7 @@ export class Consumption {
     )
   }
 
-  /** Resolves with the cause if the code has thrown. */
+  /** Calls the app's `code`, and saves the position. Resolves with the cause if `code` has thrown. */
   async #attempt(
     batch: readonly Pending[],
     changes: readonly ConsumedChange[],
@@ -260,7 +263,8 @@ export class Consumption {
       this.#pending.succeeded(batch)
       await this.#withdraw(batch.map(({ change }) => change.name))
     }
-    await this.#save(this.#position) // [one-consumer-at-a-time]
+    // Also after a failure: the answer proves that this boot still has the lease [one-consumer-at-a-time].
+    await this.#save(this.#position)
     return failure
   }
 
@@ -273,12 +277,14 @@ export class Consumption {
   }
 
   #retriedLetters(): readonly ChangeLetter[] {
-    return [...this.#letters.values()].filter(({ id, isRetried }) => isRetried && !this.#taken.has(id))
+    return [...this.#letters.values()].filter(
+      ({ id, isRetried }) => isRetried && !this.#pendingLetters.has(id),
+    )
   }
 
-  /** [letter-has-no-state] */
+  /** Makes the retried dead letters pending, with the present states of their actors [letter-has-no-state]. */
   async #takeLetters(letters: readonly ChangeLetter[]): Promise<void> {
-    const before = { ...this.#read, behindSince: this.#init.clock.wall() }
+    const before = { ...this.#readUpTo, behindSince: this.#init.clock.wall() }
     const changes = this.#reader.present(letters.map(({ actor }) => actor))
     let [bytes, taken] = [0, letters.length]
     for await (const read of changes) {
@@ -288,7 +294,7 @@ export class Consumption {
       taken = 1 + letters.findIndex(({ actor }) => nameOfActor(actor) === read.change.name)
       break
     }
-    for (const { id } of letters.slice(0, taken)) this.#taken.add(id)
+    for (const { id } of letters.slice(0, taken)) this.#pendingLetters.add(id)
   }
 
   async #withdraw(names: readonly string[]): Promise<void> {
@@ -300,7 +306,7 @@ export class Consumption {
   async #loadLetters(): Promise<void> {
     this.#letterWatch ??= this.#watch(DEAD_LETTERS_TYPE, 'changesOf', (letters: readonly ChangeLetter[]) => {
       this.#letters = new Map(letters.map((letter) => [nameOfActor(letter.actor), letter]))
-      this.#taken = new Set(letters.map(({ id }) => id).filter((id) => this.#taken.has(id)))
+      this.#pendingLetters = new Set(letters.map(({ id }) => id).filter((id) => this.#pendingLetters.has(id)))
       this.#wake()
     })
     await this.#unlessOver(this.#letterWatch.fresh())
@@ -316,8 +322,8 @@ export class Consumption {
     return watch
   }
 
-  /** Comes before each call of the app's code. Throws if there must be none. */
-  async #pause(): Promise<void> {
+  /** Waits for the end of the pause after failures. Throws if the consumer must stop. Precedes each call of the app's code. */
+  async #awaitPause(): Promise<void> {
     for (;;) {
       this.#signal.throwIfAborted()
       const leftMs = this.#pending.pausedUntil - this.#init.clock.now()

@@ -98,7 +98,7 @@ export interface Offer {
   readonly version: number
 }
 
-/** Also those of hosts that are away. A peer that only calls, such as a script, may have any release, so it offers nothing. */
+/** The consumers that each host declares, also if it is away. A peer that only calls may have any release, so it offers none. */
 export const offersIn = ({ peers }: RegistryState): readonly Offer[] =>
   [...peers.values()]
     .filter(({ canHost }) => canHost)
@@ -109,8 +109,8 @@ export const offersIn = ({ peers }: RegistryState): readonly Offer[] =>
     )
 
 /**
- * The host with the newest class, because only that can read all states. In a downgrade, those with the older class come first.
- * Among equals, consumers spread by their names.
+ * The host that should run the consumer: that with the newest class, because only it can read all states. In a downgrade, hosts
+ * with the older class come first. Among equal hosts, a hash of the name spreads the consumers.
  */
 export function chosenOffer(registry: RegistryState, name: string): Offer | undefined {
   const rankOf = ({ peer }: Offer): number => hash53(`${name} ${peer.peer}`)

@@ -26,12 +26,12 @@ import { type ConsumerParts, Consumption, encodeBatch } from './consumption.ts'
 import { checkConsumers, chosenOffer, type Declared, offersIn, withConsumers } from './declaration.ts'
 import { keyOfConsumer, type Lease, leasesOn } from './leases.ts'
 
-/** The former host needs the time of one batch to give the lease back. */
+/** The first and the longest pause between requests for the lease. The former host needs one batch to give it back. */
 const ACQUIRE_MS = [10, 500] as const
 const AFTER_ERROR_MS = [250, 10_000] as const
 const QUARANTINE_POLL_MS = 1000
 const STATUS_MS = 1000
-/** A peer that leaves waits this long to save a position. Without that, as in a mesh without a majority, one batch comes again. */
+/** How long a leaving peer waits to save a position. If that fails, as in a mesh without a majority, one batch is repeated. */
 const LAST_REPORTS_MS = 2000
 
 /** What the host of a consumer knows about it. */
@@ -94,22 +94,22 @@ export class DeclaredConsumers implements Module {
     return withConsumers(capabilities, this.declared)
   }
 
-  /** Those of this peer, by name. */
+  /** The standings of the consumers that run at this peer, by name. */
   get standings(): ReadonlyMap<string, Standing> {
     return new Map(Array.from(this.#runners, ([name, { standing }]) => [name, standing]))
   }
 
-  /** Whether one has work that it could do now. */
+  /** Whether any consumer has work that it could do now. */
   get isBusy(): boolean {
     return this.#runners.values().some(({ isBusy }) => isBusy)
   }
 
-  /** After {@link finishCalls}: whether one is still worth waiting for. */
+  /** After {@link finishCalls}: whether any consumer is still handling a batch, or saving its position. */
   get isFinishing(): boolean {
     return this.#runners.values().some(({ isFinishing }) => isFinishing)
   }
 
-  /** All that any host declares. Rejects with ROLE_TOO_LOW. */
+  /** The status of all consumers that any host declares. Rejects with ROLE_TOO_LOW. */
   async list(): Promise<readonly ConsumerStatus[]> {
     const { mesh } = this.#init
     checkHost(mesh, 'listing consumers')
@@ -130,7 +130,7 @@ export class DeclaredConsumers implements Module {
     return Promise.all([...types.keys()].sort().map(statusOf))
   }
 
-  /** Rejects like a call, and with BAD_INPUT if no host declares it. */
+  /** Makes the consumer begin anew. Rejects like a call, and with BAD_INPUT if no host declares it. */
   async reset(name: string): Promise<void> {
     const { mesh, call } = this.#init
     checkHost(mesh, 'resetting a consumer')
@@ -144,7 +144,7 @@ export class DeclaredConsumers implements Module {
 
   registryChanged(): void {
     const { mesh } = this.#init
-    // A superseded mesh would write old states over those from its successor.
+    // A superseded mesh runs no consumers, because they would write old states over those from its successor.
     const mayRun = !this.#isEnding && !mesh.quota.isSuperseded && !mesh.registry?.isPaused // [paused-mesh-begins-nothing]
     for (const consumer of this.declared) {
       const { name } = consumer
@@ -178,7 +178,7 @@ export class DeclaredConsumers implements Module {
   }
 }
 
-/** One consumer, for as long as this boot is the one that should run it. */
+/** Runs one consumer, for as long as the registry chooses this boot for it. */
 class Runner {
   readonly #init: ConsumersInit
   readonly #consumer: Declared
@@ -187,12 +187,12 @@ class Runner {
   readonly #aborted = new AbortController()
   readonly #woken: Signal
   #consumption: Consumption | undefined
-  /** Between two consumptions. */
+  /** Since when the consumer has been behind, for the time in which it has no `#consumption`. */
   #behindSince: number
   #error: string | undefined
-  /** For the call of the app's code that is running. */
+  /** Aborts the running call of `handle` or `reset`. */
   #calling: AbortController | undefined
-  /** When it was told to finish, or when its last call has ended after that. */
+  /** The time of `finish()`, or of the end of the call that was running then. `LAST_REPORTS_MS` counts from here. */
   #finishedAt = Number.POSITIVE_INFINITY
 
   constructor(init: ConsumersInit, consumer: Declared) {
@@ -242,7 +242,7 @@ class Runner {
         const lease = (await this.#call('acquire')) as Lease | string | undefined
         if (signal.aborted) break
         if (typeof lease === 'string') {
-          await this.#sitOut(lease)
+          await this.#waitInQuarantine(lease)
           continue
         }
         await (lease ? this.#consume(lease) : this.#woken.wait(acquiring.next()))
@@ -255,7 +255,7 @@ class Runner {
         this.#error = cause
         await this.#woken.wait(afterError.next())
       }
-    // While this boot lives, nothing else frees the lease.
+    // Keep trying to give the lease back: while this boot lives, nothing else frees it.
     while (!this.#aborted.signal.aborted)
       try {
         return void (await this.#call('giveUp'))
@@ -264,7 +264,7 @@ class Runner {
       }
   }
 
-  #sitOut(why: string): Promise<unknown> {
+  #waitInQuarantine(why: string): Promise<unknown> {
     if (why !== this.#error)
       this.#init.logger.warn({ consumer: this.#consumer.name }, `a consumer waits: ${why}`)
     this.#error = why

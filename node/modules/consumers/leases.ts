@@ -1,7 +1,7 @@
 // The built-in actor that keeps the cursors of all consumers, and knows which boot runs each (ADR 0071).
 //
-// - [one-consumer-at-a-time] A lease belongs to a boot until that gives it back, or the registry has the boot as dead. No
-//   clock takes part. The holder reports here after each call of the app's code, and makes no other without the answer.
+// - [one-consumer-at-a-time] A lease belongs to a boot until the boot gives it back, or the registry has the boot as dead. No
+//   clock takes part. The holder calls `save` after each call of the app's code, and waits for the answer before the next.
 // - [token-only-rises] Each answer has a higher fencing token than all before. Tokens begin at the time, so that they also
 //   rise in a mesh that was restored, whose last token is that of its backup.
 // - [lease-counts-crashes] A lease is the poison check of its consumer. A holder that dies before it has tried all that was
@@ -18,18 +18,18 @@ import type { Clock } from '../../ports/ports.ts'
 import { chosenOffer } from './declaration.ts'
 
 export interface Position {
-  /** Without one, the consumer begins with `reset`. */
+  /** Without a cursor, the consumer begins with `reset`. */
   readonly cursor: string | undefined
-  /** In wall-clock milliseconds, so that its lag outlasts a change of host. Undefined if it had handled all. */
+  /** In wall-clock milliseconds, so that the lag outlasts a change of host. Undefined if the consumer had handled all changes. */
   readonly behindSince: number | undefined
 }
 
 interface Blame {
-  /** As in a poison check: the holders that were lost after the first one. */
+  /** The number of holders that have crashed in a row, without the first, as in a poison check. */
   readonly lost: number
   /** Wall-clock milliseconds. */
   readonly lostAt: number
-  /** The digest of the batch that a holder has named. */
+  /** The digest of the batch that a crashed holder has reported as the cause. */
   readonly culprit: string | undefined
 }
 
@@ -41,7 +41,7 @@ export interface Lease extends Position {
 }
 
 interface Entry extends Lease {
-  /** The type and the consumer's version, to which the cursor belongs. */
+  /** The actor type and the consumer's version. If either changes, the cursor is void. */
   readonly source: string
   readonly holder: BootId | undefined
 }
@@ -49,7 +49,7 @@ interface Entry extends Lease {
 const BEGINNING = { cursor: undefined, behindSince: undefined, blame: undefined }
 const TOKENS_PER_MS = 1000
 
-/** Stands for the consumer in an origin, whose method is the boot of the holder, and whose arguments are the batch. */
+/** Stands for the consumer in an `Origin`. Its `method` is the boot of the holder, and its `args` are the batch. */
 export const keyOfConsumer = (name: string): ActorKey => actorKey(CONSUMERS_TYPE, name)
 
 export const leasesOn = (mesh: MeshHandle, clock: Clock, culprits: Culprits): ActorClass =>
@@ -57,10 +57,10 @@ export const leasesOn = (mesh: MeshHandle, clock: Clock, culprits: Culprits): Ac
     static readonly actorName = CONSUMERS_TYPE
     static readonly [BUILT_IN] = true
     static readonly options = { readOnly: ['resetsOf'] }
-    /** A consumer that no release declares any more stays, so that it goes on after a rollback. */
+    /** The entry of a consumer that no release declares any more stays, so that the consumer continues after a rollback. */
     override state = { consumers: new Map<string, Entry>() }
 
-    /** Undefined if it is not that boot's turn yet. A text says why the consumer must not run at all. */
+    /** Undefined if `boot` is not the chosen host, or another has the lease. A text says why the consumer must not run. */
     acquire(name: string, boot: BootId): Lease | string | undefined {
       this.#blameLostHolder(name)
       const known = this.state.consumers.get(name)
@@ -71,13 +71,13 @@ export const leasesOn = (mesh: MeshHandle, clock: Clock, culprits: Culprits): Ac
       const source = `${offer.type} ${offer.version}`
       const position = known?.source === source ? known : BEGINNING
       const { blame } = position
-      // A time in the future is from a wrong clock, and must not stop the consumer until then.
+      // `Math.abs`: a `lostAt` in the future is from a wrong clock, and must not stop the consumer until then.
       if (blame && isHeldBack(mesh, blame.lost, Math.abs(clock.wall() - blame.lostAt)))
         return `it is quarantined: ${WHY_QUARANTINED}. It runs again after a pause, or at once after "mesh consumers reset ${name}" or with another version`
       return this.#renew(name, { ...position, source, holder: boot, token, resets })
     }
 
-    /** Undefined if the lease is over. `hasTriedAll`: the holder has survived all that was waiting for it. */
+    /** Undefined if the lease is over. `hasTriedAll`: the holder has survived all waiting changes, which clears the blame. */
     save(
       name: string,
       boot: BootId,
@@ -95,7 +95,7 @@ export const leasesOn = (mesh: MeshHandle, clock: Clock, culprits: Culprits): Ac
       if (known?.holder === boot) this.state.consumers.set(name, { ...known, holder: undefined })
     }
 
-    /** The holder stays, because it may be in the middle of a call. */
+    /** Keeps the holder, which may be in the middle of a call. It learns of the reset from `resets`. */
     reset(name: string): void {
       const known = this.state.consumers.get(name)
       if (known) this.state.consumers.set(name, { ...known, ...BEGINNING, resets: known.resets + 1 })
@@ -105,7 +105,7 @@ export const leasesOn = (mesh: MeshHandle, clock: Clock, culprits: Culprits): Ac
       return this.state.consumers.get(name)?.resets ?? 0
     }
 
-    /** [lease-counts-crashes] */
+    /** If the holder has died, frees the lease, and counts the crash against the consumer [lease-counts-crashes]. */
     #blameLostHolder(name: string): void {
       const known = this.state.consumers.get(name)
       if (known?.holder === undefined || !isOver(mesh.registry, known.holder)) return

@@ -1,8 +1,8 @@
-// One peer's part in an erasure (mesh/registry/erasure.ts): it requests one, and purges its own files. The registry says
-// whether a purge is due, so a peer that was away or has crashed makes up for it.
+// One peer's part in an erasure (mesh/registry/erasure.ts): it requests erasures, and purges its own files. The registry says
+// whether a purge is due, so a peer that was away or has crashed purges when it returns.
 //
-// - [purge-after-drop] A peer purges its files only after it has dropped the logs that the erasure has retired.
-// - [purge-covers-retained] The purge removes all retained logs from before the erasure. None comes later [retain-before-drop].
+// - [purge-covers-retained] The purge removes all retained logs from before the erasure. No such log is retained later, because
+//   the purge waits until they are dropped from the store [retain-before-drop].
 
 import { generationOf } from '../../../mesh/generation.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
@@ -31,55 +31,45 @@ import { evacuate } from './evacuation.ts'
 import { Inspector } from './inspector.ts'
 import { eraseKeptData } from './kept-data.ts'
 
-interface EraserParts extends KernelParts {
-  /** Removes what built-in actors keep of the app's data from their states. Rejects like a call. */
-  readonly eraseKeptData: () => Promise<void>
-  readonly purgeRows: () => Promise<void>
-  /** Waits for the archiver for that long at most. Never rejects. */
-  readonly flushArchive: (timeoutMs: number) => Promise<void>
-}
-
 /** Enough to rewrite a few gigabytes. */
 const DEFAULT_WAIT_MS = 10 * 60_000
-/** The archiver may be behind by what the erasure has just rewritten. */
+/** How long a purge waits for the archiver, which may have to upload all that the erasure has just rewritten. */
 const ARCHIVE_MS = 30_000
-/** Dropping a log takes a few syncs, and no event reports its end. */
-const LOOK_MS = 100
+/** How often to check whether the retired logs are dropped. That takes a few syncs, and no event reports its end. */
+const RECHECK_MS = 100
 /** The pause after a failed purge. Long, because a purge rewrites the whole store, and the disk may be full. */
 const RETRY_MS = 60_000
-/** A deferred purge looks at the clock this often, because that may be set. */
+/** A deferred purge checks the wall clock this often, because the clock may be set. */
 const DEFERRED_MS = 10_000
 
 export class Eraser implements Module {
-  readonly #init: EraserParts
-  readonly #look: Debounce
+  readonly #parts: KernelParts
+  readonly #past: Past
+  readonly #queries: Queries
+  readonly #recheck: Debounce
   readonly #retry: Debounce
   readonly #deferred: Debounce
   #isPurging = false
   #stopped = false
 
   constructor({ parts }: Kernel, past: Past, queries: Queries) {
-    const init: EraserParts = {
-      ...parts,
-      eraseKeptData: () => eraseKeptData(parts, queries),
-      purgeRows: () => queries.replicas.purge(),
-      flushArchive: (timeoutMs) => past.archiver.flushPatiently(timeoutMs),
-    }
-    this.#init = init
-    this.#look = new Debounce(init.clock, LOOK_MS, () => this.registryChanged())
-    this.#deferred = new Debounce(init.clock, DEFERRED_MS, () => this.registryChanged())
-    this.#retry = new Debounce(init.clock, RETRY_MS, () => this.#purgeEnded())
+    this.#parts = parts
+    this.#past = past
+    this.#queries = queries
+    this.#recheck = new Debounce(parts.clock, RECHECK_MS, () => this.registryChanged())
+    this.#deferred = new Debounce(parts.clock, DEFERRED_MS, () => this.registryChanged())
+    this.#retry = new Debounce(parts.clock, RETRY_MS, () => this.#purgeEnded())
   }
 
   async erase(options: EraseOptions = {}): Promise<EraseOutcome> {
-    const { mesh, clock } = this.#init
+    const { mesh, clock } = this.#parts
     checkHost(mesh, 'erasing')
     checkNames(options, { waitMs: true, check: true, all: true }, 'options')
     const { waitMs = DEFAULT_WAIT_MS, check, all } = options
     if (!(waitMs >= 0)) throw new BadInputError(`waitMs is ${waitMs}: give 0 or more milliseconds`)
     if (check) await mesh.catchUp()
     else {
-      await this.#init.eraseKeptData()
+      await eraseKeptData(this.#parts, this.#queries)
       const result = await mesh.command({ kind: 'erase', at: 0, answers: true, ...(all && { all: true }) })
       if (!result.ok) throw new MeshUnavailableError(`the erasure has not begun: ${result.detail}`)
     }
@@ -109,7 +99,7 @@ export class Eraser implements Module {
   }
 
   registryChanged(): void {
-    const { mesh } = this.#init
+    const { mesh } = this.#parts
     const { registry } = mesh
     if (this.#isPurging || this.#stopped || !mesh.admitted || registry?.erasure.left === undefined) return
     if (!unpurgedPeers(registry).includes(mesh.self)) return
@@ -121,31 +111,32 @@ export class Eraser implements Module {
     const isAboutToGo = ({ retired, class: logClass, ordinal }: LogHardState): boolean =>
       retired === true || (logClass === 'registry' && generationOf(ordinal) === generationOf(term))
     if (old.some(isAboutToGo))
-      this.#look.ask() // [purge-after-drop]
+      this.#recheck.ask() // Purge only after the retired logs are dropped, or their data would stay in the files.
     else void this.#purge(erasure, old.length > 0)
   }
 
   stop(): void {
     this.#stopped = true
-    this.#look.stop()
+    this.#recheck.stop()
     this.#retry.stop()
     this.#deferred.stop()
   }
 
   #deferredUntil(peer: PeerId): number | undefined {
-    const { mesh } = this.#init
+    const { mesh } = this.#parts
     return deferredUntil(mesh.registry!.erasure, peer, mesh.settledWall(), mesh.settings.eraseEveryMs)
   }
 
   async #purge(erasure: Erasure, retains: boolean): Promise<void> {
-    const { mesh, store, inventories, logger, purgeRows, flushArchive } = this.#init
+    const { mesh, store, inventories, logger } = this.#parts
     this.#isPurging = true
     try {
-      await flushArchive(ARCHIVE_MS) // Otherwise each erasure would leave a gap there.
+      // Upload the retained logs before they go, or each erasure would leave a gap in the archive.
+      await this.#past.archiver.flushPatiently(ARCHIVE_MS)
       await mesh.retained.purge((log) => isBefore(erasure, log)) // [purge-covers-retained]
       await store.purge()
       await inventories.purge()
-      await purgeRows()
+      await this.#queries.replicas.purge()
       const result = await mesh.command({ kind: 'purged', round: erasure.round, retains })
       if (!result.ok) throw new Error(result.detail)
       this.#purgeEnded()
@@ -165,7 +156,7 @@ export class Eraser implements Module {
   }
 
   #outcome(): EraseOutcome {
-    const { mesh } = this.#init
+    const { mesh } = this.#parts
     const registry = mesh.registry!
     const { at, left, purged } = registry.erasure
     const nameOf = knownNames(mesh)

@@ -1,9 +1,9 @@
 // Copies shards without an owner out of a journal that an erasure has condemned. Say that a class was removed from the app,
 // and its actors sleep beside a deleted customer. No host can own their shards, but copying a record needs no class.
 //
-// So this peer borrows an epoch of the shards, and writes snapshots under it into its own journal. They have the same states
-// as before, and count only once the registry lists them [lent-epoch-has-one-writer]. If a host with the class appears
-// meanwhile, it gets the shards at once, and the registry refuses the rest.
+// So this peer borrows an epoch of the shards, and writes snapshots under that epoch into its own journal. The snapshots have the
+// same states as before, and count only once the registry lists them [lent-epoch-has-one-writer]. If a host with the class
+// appears meanwhile, it gets the shards at once, and the registry refuses the remaining copies.
 
 import { linksOf } from '../../../checkpoint/records/links.ts'
 import { isFreed } from '../../../checkpoint/records/records.ts'
@@ -24,14 +24,14 @@ import { hasRecords, newestOf } from '../../kernel/storage/read/restore.ts'
 import { entryIn } from '../../kernel/type/actor-entry.ts'
 import { within } from '../../ports/timing.ts'
 
-/** How often a write looks whether its journal was rolled, because then no answer may come. */
-const LOOK_MS = 100
-/** Portions double while their states are smaller than this. */
+/** How often a waiting write checks whether its journal was rolled, because then no acknowledgement may ever come. */
+const CHECK_MS = 100
+/** The number of actors that are copied together doubles while their states are smaller than this. */
 const PORTION_BYTES = 1024 * 1024
-/** After a roll, a portion is one actor, and a journal makes room for its state. So few tries are enough. */
+/** Few tries are enough: after a roll, only one actor is copied at a time, and a journal makes room for one state. */
 const MOST_TRIES = 8
 
-/** Leaves out shards whose key or labels this peer lacks: its disk gets a copy. Rejects if it was interrupted. */
+/** Skips the shards whose key or labels this peer lacks, because its own disk gets a copy. Rejects if it was interrupted. */
 export async function evacuate(init: HostInit, from: LogKey): Promise<void> {
   const { shards, journals, peers } = init.mesh.registry!
   const [self, journal] = [peers.get(init.mesh.self)!, journals.get(from)]
@@ -49,14 +49,14 @@ export async function evacuate(init: HostInit, from: LogKey): Promise<void> {
       })
 }
 
-/** For some shards of one journal class. */
+/** Copies some shards of one journal class. */
 class Evacuation {
   readonly #init: HostInit
   readonly #from: Use
   readonly #shards: ReadonlyMap<ActorKey, ShardEntry>
   readonly #class: JournalClass
   readonly #forgetting: Forgetting
-  /** One for each journal that it has written to, so that the remains of a failed portion never count. */
+  /** Each destination journal gets an epoch of its own, so that what a failed copy has left in the last one never counts. */
   #lentEpochs = 0
   #to: OpenJournal | undefined
 
@@ -95,7 +95,10 @@ class Evacuation {
     })
   }
 
-  /** Resolves with the bytes of their states once the copies are listed, or with undefined if the journal was rolled. */
+  /**
+   * Resolves with the bytes of the actors' states once the registry lists the copies, or with undefined if the journal was
+   * rolled.
+   */
   async #copy(names: readonly ActorKey[]): Promise<number | undefined> {
     const { mesh, journals, clock, boot } = this.#init
     const to = await this.#destination()
@@ -104,7 +107,7 @@ class Evacuation {
       await Promise.all(names.map((name) => this.#choose(name, logs)))
       await Promise.all(logs.map((log) => log.loadIfReadable()))
       const written = Promise.all(logs.map((log) => this.#write(log)))
-      while (!(await within(clock, written, LOOK_MS, undefined)) && !to.rolled)
+      while (!(await within(clock, written, CHECK_MS, undefined)) && !to.rolled)
         if (mesh.boot !== boot) throw new Error('this boot is over')
     } finally {
       for (const log of logs) log.fail(new Error('its copy is over'))
@@ -128,7 +131,7 @@ class Evacuation {
     return this.#to
   }
 
-  /** Adds the name's log if its state needs the journal. */
+  /** Adds the actor's log to `logs` if its newest state has a record in the condemned journal. */
   async #choose(name: ActorKey, logs: ActivationLog[]): Promise<void> {
     const { mesh, reader, clock } = this.#init
     const from = this.#from.journal.key
@@ -156,7 +159,7 @@ class Evacuation {
     return log.now!.writeSnapshot()
   }
 
-  /** What the registry has, unless somebody else has had the shards meanwhile. */
+  /** The epochs that the registry has for the shards, unless another peer has owned or borrowed them meanwhile. */
   #epochs(): readonly ShardEpoch[] {
     return Array.from(this.#shards.values(), ({ key, epoch }) => ({
       shard: key,

@@ -15,7 +15,7 @@ import { isExpired } from '../../kernel/storage/read/passive.ts'
 import { type Newest, newestOf, openSegments } from '../../kernel/storage/read/restore.ts'
 import { erasesHistory } from '../../kernel/type/reserved.ts'
 
-/** They share their lookups. */
+/** The names of one page are looked up together, so that they share their requests. */
 const NAMES_AT_A_TIME = 256
 
 export type InspectionParts = Pick<CompactionParts, 'boot' | 'mesh' | 'reader' | 'journals'>
@@ -42,16 +42,18 @@ async function isErased(
   [incarnation, onlySnapshot]: Contents,
   newest: Newest | undefined,
 ): Promise<boolean> {
-  if (newest?.incarnation !== incarnation) return true // [inspect-every-name]
+  // The journal has records of an incarnation that was deleted [inspect-every-name].
+  if (newest?.incarnation !== incarnation) return true
   const hasOnlyNewest = newest.segment.journal === journal && newest.sequence === onlySnapshot
   if (!isTombstone(newest)) return erasesHistory(actor) && !hasOnlyNewest
   if (!hasOnlyNewest || newest.absence !== 'stopped') return true
-  // A tombstone that keeps its name stays for ever. One that was written after its time has no answers.
+  // A tombstone that keeps its name stays for ever. It is clean only if it had expired when it was written, and so has no
+  // answers.
   const [block] = await reader.blocksAt(journal, newest.blocks.slice(0, 1))
   return !isExpired(newest, timeOf(mesh.registry!.clockSteps, readHeader(block!)[0]!.at))
 }
 
-/** Compaction may have moved a tombstone into an open journal. Its length is asked after the segments are read. */
+/** The actor's newest record, also in open journals, because compaction may have moved a tombstone there. */
 async function newestAnywhere(
   parts: InspectionParts,
   actor: ActorKey,
@@ -66,7 +68,7 @@ async function newestAnywhere(
     return { ...segment, length: await lengths.get(journal)! }
   })
   const newest = await newestOf(reader, actor, [...(await Promise.all(open)), ...shard.segments], shard)
-  // A journal that has ended meanwhile may be inventoried at another length.
+  // If the shard's segments have changed meanwhile, a journal has ended, and may be inventoried at another length.
   const isCurrent = mesh.registry!.shards.of(actor)?.segments === shard.segments
   return isCurrent ? newest : newestAnywhere(parts, actor, new Map())
 }

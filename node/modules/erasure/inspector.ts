@@ -1,5 +1,6 @@
-// Leads an erasure through the journals from before it, the oldest first (mesh/registry/erasure.ts). It spares those without
-// erased data, and condemns the others. One peer does that. The registry has its progress, so any other can go on.
+// Leads an erasure through the journals that are older than it, the oldest first (mesh/registry/erasure.ts). Journals without
+// erased data are spared, and the others are condemned, which makes their owners compact them. One peer inspects at a time. The
+// registry has its progress, so any other peer can continue.
 //
 // - [one-segment-at-a-time] The next journal is condemned only when the last one is retired, or nobody can copy what is left
 //   in it. So an erasure needs room for one segment, also if one host is slow, or a backup keeps all journals.
@@ -24,13 +25,13 @@ const RETRY_MS = 1000
 
 interface InspectorParts extends InspectionParts {
   readonly clock: Clock
-  /** Copies the shards without an owner out of the journal, as far as this peer may. */
+  /** Copies the shards without an owner out of the journal, except those that this peer must not store. */
   readonly evacuate: (journal: LogKey) => Promise<void>
 }
 
 export class Inspector {
   readonly #init: InspectorParts
-  /** The stranded journals that this boot has tried to evacuate during one erasure. */
+  /** The stranded journals that this boot has tried to evacuate during the current erasure. */
   #tried = { erasure: '', journals: new Set<LogKey>() }
   #isWorking = false
   #stopped = false
@@ -39,13 +40,13 @@ export class Inspector {
     this.#init = init
   }
 
-  /** The registry has changed. */
+  /** Takes the next step, if this peer is the inspector. Call it when the registry has changed. */
   look(): void {
     const step = this.#isWorking || this.#stopped ? undefined : this.#nextStep()
     if (step === undefined) return
     this.#isWorking = true
     void step
-      .catch(() => sleep(this.#init.clock, RETRY_MS)) // There is no head.
+      .catch(() => sleep(this.#init.clock, RETRY_MS)) // A command has failed, as it does while the mesh has no head.
       .then(() => {
         this.#isWorking = false
         this.look()
@@ -61,7 +62,7 @@ export class Inspector {
     const registry = mesh.registry!
     const { at, ordinal, inspected, left } = registry.erasure
     if (left === 0 || (inspectorOf(registry) ?? mesh.pointer?.writer) !== boot) return undefined
-    // Nothing may be copied into a journal that is still to be inspected.
+    // Wait until the open journals from before the erasure are rolled. Otherwise compaction could copy into them.
     if (
       registry.journals
         .recent()
@@ -76,7 +77,7 @@ export class Inspector {
     const untried = condemned.find(({ key }) => !this.#tried.journals.has(key))
     if (untried !== undefined) {
       this.#tried.journals.add(untried.key)
-      return this.#patiently(() => evacuate(untried.key))
+      return this.#retrying(() => evacuate(untried.key))
     }
 
     if (inspected >= ordinal) return undefined
@@ -86,7 +87,7 @@ export class Inspector {
     return rest[0] && this.#isUnsettled(rest[0]) ? undefined : this.#inspect(rest)
   }
 
-  /** Its owners are about to compact it, or to make it a cold segment. */
+  /** Whether the journal's owners are about to compact it or to make it a cold segment, so that an inspection has to wait. */
   #isUnsettled(journal: JournalEntry): boolean {
     return journal.coldSegment === undefined && !isStranded(this.#init.mesh.registry!, journal)
   }
@@ -101,8 +102,8 @@ export class Inspector {
     const until = clock.now() + REPORT_MS
     for (const journal of journals) {
       if (clock.now() >= until || this.#isUnsettled(journal)) return report(journal.ordinal)
-      // What cannot be read is not known to be clean.
-      const isClean = (await this.#patiently(() => this.#spare(journal.key))) ?? false
+      // A journal that cannot be read may have erased data, so it is condemned.
+      const isClean = (await this.#retrying(() => this.#spare(journal.key))) ?? false
       if (this.#stopped) return
       if (!isClean) return report(journal.ordinal, journal.key)
     }
@@ -114,20 +115,20 @@ export class Inspector {
     const { mesh, reader } = this.#init
     const { journals, erasure } = mesh.registry!
     const entry = journals.get(journal)
-    if (entry === undefined || erasure.condemned.includes(journal)) return true // There is nothing more to do about it.
+    if (entry === undefined || erasure.condemned.includes(journal)) return true // It is retired or condemned already.
     const { ordinal, status } = entry
     if (ordinal < erasure.rewriteBelow || status.kind === 'open') return false
     if (status.length === 0) return true
     const extent = { journal, ordinal, length: status.length }
     if (await hasErasedData(this.#init, extent)) return false
-    // No owner does this for a stranded journal, whose inventory would stay in memory.
+    // A stranded journal has no owner to mark it as cold, and its inventory would stay in memory.
     if (entry.coldSegment === undefined)
       await mesh.command({ kind: 'markCold', journal, bytes: await reader.sizeHere(extent) })
     return true
   }
 
-  /** Undefined if every attempt has failed. */
-  async #patiently<Result>(work: () => Promise<Result>): Promise<Result | undefined> {
+  /** Repeats `work` after each of `PAUSES_MS`. Undefined if every attempt has failed. */
+  async #retrying<Result>(work: () => Promise<Result>): Promise<Result | undefined> {
     for (const pauseMs of [...PAUSES_MS, 0])
       try {
         return this.#stopped ? undefined : await work()

@@ -16,7 +16,7 @@ import { KV_TYPE, RECEIPTS_TYPE } from '../../kernel/type/reserved.ts'
 import { shardNames } from '../kv/limits.ts'
 import type { Queries } from '../queries/queries.ts'
 
-/** Enough to share blocks, and few enough to leave room for the app's calls. */
+/** Enough for the calls to share blocks of a journal, and few enough to leave room for the app's calls. */
 const CALLS_AT_A_TIME = 64
 
 /** Rejects like a call. */

@@ -1,6 +1,6 @@
 // Runs the jobs that an app declares (ADR 0063). The calendar lives in the code, and not in a state: each host that declares a
-// job keeps its time, and then asks one built-in actor, which turns the first request into a durable send. So a job that a
-// release changes or removes leaves nothing behind that would have to be cancelled.
+// job has its own timer, and then calls the built-in actor `JobLog`, which turns the first call into a durable send. So a job
+// that a release changes or removes leaves nothing behind that would have to be cancelled.
 //
 // A job polls a supplier each minute, and the supplier is down for six hours. Afterwards it must not poll 360 times. So a run
 // is treated like that of a cron alarm: its retries end at the next time, and all failed runs share one dead letter
@@ -38,9 +38,9 @@ import type { Clock } from '../../ports/ports.ts'
 import { traceForLater } from '../../ports/tracing.ts'
 
 const RETRY_MS = 5000
-/** The pause of a host whose clock is ahead of that of the built-in actor. */
+/** A host whose clock is ahead of `JobLog`'s asks too early. It asks again after this pause. */
 const AHEAD_MS = 1000
-/** A last run that is further in the future comes from a wrong clock, and must not silence its job until then. */
+/** A `lastAt` that is further in the future than this comes from a wrong clock, and must not silence its job until then. */
 const SET_BACK_MS = 3600_000
 const MEMBERS: Readonly<Record<keyof Job, true>> = {
   cron: true,
@@ -52,7 +52,7 @@ const MEMBERS: Readonly<Record<keyof Job, true>> = {
 
 /** Times are wall-clock milliseconds. */
 interface JobState {
-  /** As the last host has declared it. */
+  /** The cron expression and time zone from the last `tick`. */
   readonly calendar: string
   readonly nextAt: number | undefined
   readonly lastAt: number
@@ -60,9 +60,9 @@ interface JobState {
 
 interface Run {
   readonly job: Job
-  /** Its time is that at which the run was due. */
+  /** `seed.at` is the time at which the run was due. */
   readonly seed: Seed
-  /** Somebody has asked for it. */
+  /** The run was started by hand, and not by the calendar. */
   readonly isRequested?: true
 }
 
@@ -70,28 +70,38 @@ interface State {
   readonly jobs: Map<string, JobState>
   /** By job, what each host has declared. The newest declaration is the last. */
   readonly declared: Map<string, Map<BootId, Job>>
-  /** By {@link lineOf}: the run that is under way, and the one that waits for it. */
+  /** By {@link queueKeyOf}: the run that is under way, and the run that waits for it. */
   readonly open: Map<string, { readonly running: Seed; next?: Run }>
-  /** By job. */
+  /** By job, the last run that has ended. */
   readonly ended: Map<string, NonNullable<JobStatus['last']>>
 }
 
-/** A release may move a job away from an actor that never answers again. The run that waits there must not hold it up. */
-const lineOf = (id: string, { actor, name = id, method }: Job): string =>
+/**
+ * Includes the target: a release may move a job away from an actor that never answers, and the run that waits there must not
+ * block it.
+ */
+const queueKeyOf = (id: string, { actor, name = id, method }: Job): string =>
   JSON.stringify([id, actor, name, method])
 
-/** The class has the mesh's time, so that one wrong clock neither runs a job early nor puts it off. */
+/**
+ * Makes the class `JobLog`. Its `clock` has the mesh's time, so that one host's wrong clock neither runs a job early nor delays
+ * it.
+ */
 export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): ActorClass =>
   class JobLog extends Actor<State> {
     static readonly actorName = JOBS_TYPE
     static readonly [BUILT_IN] = true
     static readonly options: ActorOptions = {
       readOnly: ['list'],
-      retry: { attempts: Number.POSITIVE_INFINITY, maxDelayMs: 60_000 }, // Without `ended`, a job would wait for ever.
+      // Never drop the send of `ended`, or its job would wait for ever.
+      retry: { attempts: Number.POSITIVE_INFINITY, maxDelayMs: 60_000 },
     }
     override state: State = { jobs: new Map(), declared: new Map(), open: new Map(), ended: new Map() }
 
-    /** `waitedFor` is the last answer to that host. During a roll-out, hosts can have different calendars. Returns the next time. */
+    /**
+     * Starts a run if one is due, and returns the next time. `waitedFor` is the time that `host` got last: during a roll-out,
+     * hosts can have different calendars.
+     */
     tick(id: string, job: Job, waitedFor: number | undefined, host: BootId): number | undefined {
       this.declare(id, job, host)
       const [known, now] = [this.state.jobs.get(id), clock.wall()]
@@ -100,7 +110,7 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
       const stored = known?.calendar === calendar ? known.nextAt : undefined // [missed-job-runs-late]
       const dueAt = Math.max(...[waitedFor, stored].map((at = 0) => (at <= now ? at : 0)))
       const isDue = dueAt > lastAt // [job-runs-once]
-      // The seed follows from the job and its time, and not from the host that has asked [seed-outlasts-restore].
+      // Derive the seed from the job and its time, so that a restored mesh makes the same one [seed-outlasts-restore].
       if (isDue) this.#begin(id, { job, seed: { id: hashOf(`job ${dueAt} ${id}`), at: Math.floor(dueAt) } })
       const nextAt = nextTime([job.cron, job.timeZone], 0, now)
       this.state.jobs.set(id, { calendar, nextAt, lastAt: isDue ? dueAt : lastAt })
@@ -110,7 +120,7 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
     run(id: string): void {
       const job = this.#current(id)
       if (job === undefined) throw noSuchJob(id, this.list())
-      const open = this.state.open.get(lineOf(id, job))
+      const open = this.state.open.get(queueKeyOf(id, job))
       if (open !== undefined)
         throw new BadInputError(
           `the run of ${id} from ${new Date(open.running.at).toISOString()} is still under way. "mesh explain ${job.actor}/${job.name ?? id}" says whether its actor answers`,
@@ -119,13 +129,13 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
       this.#begin(id, { job, seed, isRequested: true })
     }
 
-    /** The retry of a dead letter ends here too, although it is in no line. */
+    /** Called when a run's send has ended. Also after the retry of a dead letter, which has no entry in `open`. */
     ended({ job: id, seed, cause }: EndedRun): void {
       const { open, ended } = this.state
-      const [line, { next } = {}] = [...open].find(([, { running }]) => running.id === seed.id) ?? []
-      if (line !== undefined || ended.get(id)?.dueAt === seed.at)
+      const [queueKey, { next } = {}] = [...open].find(([, { running }]) => running.id === seed.id) ?? []
+      if (queueKey !== undefined || ended.get(id)?.dueAt === seed.at)
         ended.set(id, { dueAt: seed.at, endedAt: clock.wall(), cause })
-      if (line !== undefined) open.delete(line)
+      if (queueKey !== undefined) open.delete(queueKey)
       if (next !== undefined) this.#begin(id, next)
     }
 
@@ -136,7 +146,7 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
         if (job === undefined) return []
         const { cron, timeZone, actor: type, name = id, method } = job
         const nextAt = nextTime([cron, timeZone], 0, clock.wall())
-        const run = open.get(lineOf(id, job))
+        const run = open.get(queueKeyOf(id, job))
         const running = run && { dueAt: run.running.at }
         return {
           name: id,
@@ -151,7 +161,7 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
       })
     }
 
-    /** The hosts of a paused mesh only do this, so that their jobs can be listed, and run by hand. */
+    /** The hosts of a paused mesh call this instead of `tick`, so that their jobs can be listed, and run by hand. */
     declare(id: string, job: Job, host: BootId): void {
       const hosts = this.state.declared.get(id)
       if (hosts?.has(host)) return
@@ -163,13 +173,13 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
       return [...(this.state.declared.get(id) ?? [])].findLast(([host]) => !isOver(host))?.[1]
     }
 
-    /** [one-run-at-a-time] */
+    /** Sends the run, or lets it wait if another is under way [one-run-at-a-time]. */
     #begin(id: string, run: Run): void {
-      const line = lineOf(id, run.job)
-      const open = this.state.open.get(line)
+      const queueKey = queueKeyOf(id, run.job)
+      const open = this.state.open.get(queueKey)
       if (open !== undefined) open.next ??= run
       else {
-        this.state.open.set(line, { running: run.seed })
+        this.state.open.set(queueKey, { running: run.seed })
         sendRun(id, run)
       }
     }
@@ -183,7 +193,7 @@ const noSuchJob = (id: string, known: readonly JobStatus[]): BadInputError =>
 function sendRun(id: string, { job, seed, isRequested }: Run): void {
   const { cron, timeZone, actor, name = id, method } = job
   const { key: target, init } = makeTarget(actor, name, undefined, [])
-  // The built-in actor never runs in a worker, so it has the draft itself.
+  // The cast holds because `JobLog` never runs in a worker, where the task queue is only a proxy.
   const taskQueue = currentScope()!.changing('send') as TaskQueueDraft
   taskQueue.add({
     target,
@@ -274,7 +284,7 @@ export class DeclaredJobs implements Module {
     await this.#call('run', [id])
   }
 
-  /** Asking must not create the built-in actor. But a host that has just started finds its own jobs there. */
+  /** Whether `JobLog` exists, so that a list does not create it. First waits until this host has declared its own jobs. */
   async #hasLog(): Promise<boolean> {
     const { mesh } = this.#parts
     await this.#declared
@@ -297,7 +307,8 @@ export class DeclaredJobs implements Module {
     while (waitedFor !== undefined && this.#holdAlarm?.(waitedFor)) await this.#holdAlarm(waitedFor)
     this.#asking++
     try {
-      // [paused-mesh-begins-nothing]. The first tick after the resume makes up for all times [missed-job-runs-late].
+      // A paused mesh starts no run [paused-mesh-begins-nothing]. The first tick after the pause makes up for it
+      // [missed-job-runs-late].
       if (mesh.registry?.isPaused) return void (await this.#call('declare', [id, this.#jobs[id], mesh.boot]))
       const nextAt = (await this.#call('tick', [id, this.#jobs[id], waitedFor, mesh.boot])) as
         | number

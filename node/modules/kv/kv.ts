@@ -23,7 +23,7 @@ export class KeyValue implements KeyValueStore {
   readonly #parts: KeyValueParts
 
   constructor(parts: KeyValueParts) {
-    // Otherwise `put(key, value, { ifVersion })` would overwrite whatever is there.
+    // Refuse unknown options. Otherwise `put(key, value, { ifVersion })` would silently overwrite any version.
     this.#parts = {
       ...parts,
       call: (shard, method, args, options) => parts.call(shard, method, args, checkedOptions(options)),
@@ -32,7 +32,7 @@ export class KeyValue implements KeyValueStore {
 
   async get<Value>(key: string, options: CallOptions = {}): Promise<KvEntry<Value> | undefined> {
     checkKey(key)
-    const entry = await this.#look(shardOf(key), 'get', [key], options)
+    const entry = await this.#read(shardOf(key), 'get', [key], options)
     return this.#entryOf(key, entry as ShardEntry | undefined) as KvEntry<Value> | undefined
   }
 
@@ -66,7 +66,7 @@ export class KeyValue implements KeyValueStore {
 
   async keys(prefix = '', options: CallOptions = {}): Promise<string[]> {
     checkPrefix(prefix)
-    const parts = shardNames.map((shard) => this.#look(shard, 'keys', [prefix], options))
+    const parts = shardNames.map((shard) => this.#read(shard, 'keys', [prefix], options))
     return ((await Promise.all(parts)) as string[][]).flat().sort()
   }
 
@@ -90,7 +90,7 @@ export class KeyValue implements KeyValueStore {
   }
 
   /** Reads of a shard change nothing and call nobody, so they can be repeated even if they may have been executed. */
-  async #look(
+  async #read(
     shard: string,
     method: string,
     args: readonly unknown[],

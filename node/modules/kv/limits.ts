@@ -10,11 +10,11 @@ import { BadInputError, TooLargeError, UnserialisableStateError } from '../../ap
  * peers of a mesh.
  */
 const KV_SHARDS = 16
-/** Bytes of UTF-8. Small, because every request and every list of keys contains them. */
+/** In bytes of UTF-8. Small, because every request and every list of keys contains the keys. */
 export const KV_KEY_BYTES = 512
-/** Encoded size. Each change is one record, and a shard's snapshot has all values. */
+/** The encoded size of a value. Limited, because each change is one record, and a shard's snapshot has all values. */
 export const KV_VALUE_BYTES = 1024 * 1024
-/** Keys and encoded values of one shard, which one actor can write again within a second when it moves. */
+/** The keys and encoded values of one shard. Its actor can write that much again within a second when it moves. */
 export const KV_SHARD_BYTES = 16 * 1024 * 1024
 /** Keys of one shard. After each change, every watcher of a prefix checks all of them, in about a millisecond. */
 export const KV_SHARD_KEYS = 10_000

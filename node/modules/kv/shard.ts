@@ -12,19 +12,19 @@ import { TooLargeError } from '../../api/errors.ts'
 import { BUILT_IN, KV_TYPE } from '../../kernel/type/reserved.ts'
 import { checkKey, KV_SHARD_BYTES, KV_SHARD_KEYS, KV_VALUE_BYTES, sizeOf } from './limits.ts'
 
-/** Remembered deletions, at some 500 bytes each. More than happen before a watcher asks again. */
+/** The deletions that a shard remembers, at some 500 bytes each. Fewer happen between two requests of a watcher. */
 const MAX_GONE = 1024
 /** Size of the encoded values in one answer to a watcher, which asks again for the others. */
 const ANSWER_BYTES = 1024 * 1024
 
-/** The value is the user's encoded value in base64. Drafts and snapshots need not look into it. */
+/** `value` is the app's encoded value in base64, so that drafts and snapshots need not look into it. */
 export interface ShardEntry {
   readonly value: string
   readonly version: number
 }
 
 interface ShardState {
-  /** [key-versions-never-repeat] */
+  /** The version of the last change of any key [key-versions-never-repeat]. */
   revision: number
   /** Size of all keys and values. */
   bytes: number
@@ -37,7 +37,7 @@ interface ShardState {
 
 export type ShardPut =
   | { readonly version: number }
-  /** Nothing was changed. */
+  /** The key does not have the expected version, so nothing was changed. */
   | { readonly current: ShardEntry | undefined }
   | { readonly full: string }
 
@@ -49,7 +49,7 @@ export interface ShardChanges {
   readonly after: number
   readonly entries: readonly (ShardEntry & { readonly key: string })[]
   readonly gone: readonly (readonly [key: string, version: number])[]
-  /** [changes-since-revision]: the names of all keys. */
+  /** All keys of the query, if deletions that the watcher lacks are forgotten [changes-since-revision]. */
   readonly keys: readonly string[] | undefined
   /** The deletions that `keys` reveals happened at or before this revision. */
   readonly revision: number
@@ -109,7 +109,7 @@ export class KvShard extends Actor<ShardState> {
     return true
   }
 
-  /** For an erasure, because the name of a deleted key may be a person's address [changes-since-revision]. */
+  /** An erasure forgets the deleted keys, because a key may be a person's address. Watchers cope [changes-since-revision]. */
   erase(): void {
     const { state } = this
     state.forgotten = Math.max(state.forgotten, ...state.gone.values())
@@ -120,7 +120,7 @@ export class KvShard extends Actor<ShardState> {
     return [...this.state.entries.keys()].filter((key) => key.startsWith(prefix))
   }
 
-  /** For watches: the changes after that revision, or undefined while there are none. */
+  /** For watches: the changes since the revision `after`, or undefined while there are none. */
   changes(query: ShardQuery, after: number): ShardChanges | undefined {
     return changesIn(this.state, query, after)
   }

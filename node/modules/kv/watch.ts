@@ -4,7 +4,6 @@
 //   again from the last reported revision, and retries failed requests until one works or the watch ends.
 // - [key-changes-coalesce] For each key, only the newest unread change is kept. So the number of keys limits the
 //   memory, and a slow reader always gets the newest values.
-// - [report-known-deletions] A deletion is reported only for a key that was reported before, or that the app knows.
 
 import { setMaxListeners } from 'node:events'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -19,7 +18,7 @@ const PAUSE_FIRST_MS = 20
 const PAUSE_MOST_MS = 1000
 /** With this many unread keys, no further changes are fetched. */
 const MAX_PENDING = 1024
-/** How long to wait for a signal before waiting again. Has no other effect. */
+/** `Signal.wait` needs a time limit. After it, the loop simply waits again. */
 const LONG_MS = 60_000
 
 /** Errors after which another attempt would also fail. */
@@ -121,7 +120,7 @@ class Watch {
   }
 
   async #follow(shard: string, from: number): Promise<void> {
-    /** Versions of the keys in this shard that the reader knows. */
+    /** The versions of the keys in this shard that were reported to the app, or that the app has named by `after`. */
     const known = new Map<string, number>()
     if (from > 0 && 'key' in this.#query) known.set(this.#query.key, from)
     const pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
@@ -165,7 +164,7 @@ class Watch {
   }
 
   #delete(known: Map<string, number>, key: string, version: number): void {
-    if (known.delete(key)) this.#put(key, { kind: 'delete', version }) // [report-known-deletions]
+    if (known.delete(key)) this.#put(key, { kind: 'delete', version }) // Report a deletion only for a key that the app knows.
   }
 
   #put(key: string, pending: Pending): void {

@@ -4,9 +4,9 @@ import { type ActorKey, compareIds, typeOfActor } from '../../../mesh/ids.ts'
 import { rankOf } from '../queries/rows/indexes.ts'
 import type { Outline, RowDigests } from './rows.ts'
 
-/** For each finding. */
+/** The number of examples that a finding keeps. */
 const EXAMPLES = 5
-/** An error of the app can quote a whole state. */
+/** Reasons are cut to this length, because an error of the app can quote a whole state. */
 const WHY_CHARACTERS = 500
 
 /** In the order of a report. docs/operating/upgrades.md explains them. */
@@ -35,7 +35,7 @@ export interface Problem {
 /** What a release has made of one actor. */
 export interface Trial {
   readonly actor: ActorKey
-  /** False if only its stored work was looked at. */
+  /** False if the actor's state was not tried, but only its stored work. */
   readonly hasState: boolean
   readonly problems: readonly Problem[]
   /** For each index that works. `taken`: the digests of its unique values. */
@@ -45,7 +45,7 @@ export interface Trial {
 /** All problems of one kind with one subject. */
 export interface Finding extends Omit<Problem, 'why'> {
   readonly count: number
-  /** Those with the first names. A problem of the release as a whole has no actor. */
+  /** The actors with the first names in sort order. A problem of the release as a whole has no `actor`. */
   readonly examples: readonly { readonly actor?: ActorKey; readonly why: string }[]
 }
 
@@ -66,7 +66,7 @@ export interface CheckReport {
   /** The number of states that were tried. */
   readonly actors: number
   readonly findings: readonly Finding[]
-  /** What only a person can judge. It does not count for `ok`. */
+  /** Findings that only a person can judge. They do not count for `ok`. */
   readonly warnings: readonly Finding[]
   readonly indexes: readonly IndexForecast[]
 }
@@ -92,7 +92,7 @@ const titleOf = (type: string, index: string): string => `${type}.indexes.${inde
 export class Findings {
   readonly #found = new Map<string, Finding>()
   readonly #indexes = new Map<string, IndexTally>()
-  /** As JSON, which takes a fraction of the memory. */
+  /** The digests of each actor's rows in the old release. Kept as JSON, which takes a fraction of the memory. */
   readonly #oldRows = new Map<ActorKey, string>()
   readonly #outline: Outline
   #hasOld = false
@@ -104,7 +104,7 @@ export class Findings {
       for (const index of indexes) this.#tallyOf(type, index.name).next = index
   }
 
-  /** Comes before the trials, like {@link addOldRows}. */
+  /** Call this before the trials are added, like {@link addOldRows}. */
   addOldRelease(outline: Outline): void {
     this.#hasOld = true
     for (const { type, indexes } of outline.filter((old) =>
@@ -151,7 +151,8 @@ export class Findings {
   add({ kind, subject, why }: Problem, actor?: ActorKey): void {
     const key = `${kind} ${subject}`
     const { count = 0, examples = [] } = this.#found.get(key) ?? {}
-    if (count > 0 && actor === undefined) return // Both the backup and the running peer may know it.
+    // Count a problem of the whole release once, although both the backup and the running peer may report it.
+    if (count > 0 && actor === undefined) return
     const short = why.length > WHY_CHARACTERS ? `${why.slice(0, WHY_CHARACTERS).toWellFormed()}…` : why
     const first = [...examples, { ...(actor && { actor }), why: short }]
       .sort((a, b) => compareIds(a.actor ?? '', b.actor ?? ''))

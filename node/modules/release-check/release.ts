@@ -39,7 +39,7 @@ import { workflowsIn } from '../workflows/workflow-table.ts'
 import { type Problem, type Trial, unendedMigration } from './findings.ts'
 import { digestOf, digestsOf, type Outline, outlineOf } from './rows.ts'
 
-/** Stored work that names a method. `isOwn`: the actor has given it to itself, so the method may be private. */
+/** A stored send, alarm, workflow or dead letter. `isOwn`: the actor has scheduled it itself, so the method may be private. */
 interface Work {
   readonly what: string
   readonly target: ActorKey
@@ -47,11 +47,11 @@ interface Work {
   /** Throws UnfitWork if the class cannot convert its arguments or results. */
   readonly convert: (info: TypeInfo, makeRef: MakeRef) => unknown
   readonly isOwn: boolean
-  /** The name of the consumer that it needs instead of a method. */
+  /** For the dead letter of a consumer: the consumer that the release must have, instead of `method`. */
   readonly consumer?: string | undefined
 }
 
-/** A constructor cannot await a call, so one that never ends does not disturb it. */
+/** Calls never end in a check. A constructor cannot await them, so it does not notice. */
 const never = (): Promise<never> => new Promise(() => {})
 const refuse = (): never => {
   throw new StateError('a check has no mesh to watch. Begin that in onActivate')
@@ -110,7 +110,7 @@ export class Release {
     return outlineOf(this.#types.all.filter(({ name }) => this.#isChecked(name)))
   }
 
-  /** The problems that depend on no single actor. It comes before {@link try}. */
+  /** The problems that depend on no single actor. Call this before {@link try}. */
   problemsWith(registry: RegistryState): readonly Problem[] {
     const problems: Problem[] = []
     for (const info of this.#types.all.filter(({ name }) => this.#isChecked(name))) {
@@ -155,7 +155,7 @@ export class Release {
       return { actor, hasState: true, problems: [{ kind: 'class', subject: type, why }, ...problems] }
     }
     let started = await this.#start(info, actor, stored)
-    // Services may connect to anything and need secrets. So they are made only for a release that cannot do without them.
+    // Services may connect to anything and need secrets. So they are made only once a constructor has asked for them.
     if (this.#wantsServices && this.#services === undefined) {
       this.#services = await openServices(this.#app.services)
       started = await this.#start(info, actor, stored)
@@ -196,7 +196,7 @@ export class Release {
 
   #problemWith({ what, target, method, convert, isOwn, consumer }: Work): Problem | undefined {
     const type = typeOfActor(target)
-    if (!this.#isChecked(type) || method.startsWith('#')) return undefined // the runtime's own
+    if (!this.#isChecked(type) || method.startsWith('#')) return undefined // System calls need no method of the class.
     if (consumer !== undefined)
       return this.#app.consumers?.[consumer]?.actor === type
         ? undefined
@@ -221,7 +221,7 @@ export class Release {
   }
 }
 
-/** For a release that raises the version of a class in use. */
+/** What would prevent a rollback, if the release raises the version of a class that is in use. */
 function rollbackProblems(
   { name, type, version, workVersion }: TypeInfo,
   registry: RegistryState,
@@ -245,7 +245,7 @@ function rollbackProblems(
   return problems
 }
 
-/** A send may be the call that creates its target. */
+/** A stored call may be the one that creates its target, so the arguments of the constructor are converted too. */
 const ofCall = (call: StoredCall): Pick<Work, 'method' | 'convert'> => ({
   method: call.method,
   convert: (info, makeRef) => argumentsFor(info, creatingCallFor(info, call, makeRef), makeRef),
@@ -261,7 +261,7 @@ function* workOf(actor: ActorKey, { taskQueue, state, absence }: Replayed): Iter
     const { target, origin } = send
     yield { what: `a waiting send to ${target}`, target, ...ofCall(send), isOwn: origin?.alarm !== undefined }
   }
-  if (absence !== undefined) return // It only delivers its last sends.
+  if (absence !== undefined) return // An actor that does not exist only delivers its last sends.
   const own = { target: actor, isOwn: true }
   for (const alarm of taskQueue.alarms()) yield { what: `the alarm "${alarm.id}"`, ...own, ...ofCall(alarm) }
   for (const call of taskQueue.calls()) yield { what: 'an unfinished call', ...own, ...ofCall(call) }

@@ -21,7 +21,7 @@ import { WorkerSide, type WorkerSideInit } from './worker-side.ts'
 const start: WorkerStart = workerData
 const port = start.line
 
-// Comes before all code of the user, so that a module that hangs while it loads is noticed as well.
+// Begin to beat before any code of the app runs, so that a module that hangs while it loads is noticed too.
 const beat = (): void => void Atomics.add(start.beats, 0, 1)
 beat()
 if (start.beatMs !== undefined) setInterval(beat, start.beatMs)

@@ -10,7 +10,7 @@ import type { Invocation, Outcome } from '../../kernel/execute/executor.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
 import type { FlowScope } from '../workflows/flow-requests.ts'
 
-/** The first data of a worker. */
+/** The `workerData` of a worker thread. */
 export interface WorkerStart {
   /** URL of the module that exports the class. */
   readonly module: string
@@ -21,11 +21,11 @@ export interface WorkerStart {
   readonly maxBytes: number
   /** The thread runs only reads and watches, beside the actor's own thread (reader.ts). */
   readonly isReader: boolean
-  /** Shared memory: the worker counts up in it while its event loop runs. */
+  /** Shared memory: the worker increments it while its event loop runs, so that a blocked loop is noticed. */
   readonly beats: Int32Array
   /** Undefined if the class sets no `unresponsiveMs`. */
   readonly beatMs: number | undefined
-  /** For all messages. The user's code may use the worker's ordinary port. */
+  /** The port for all messages, because the app's code may use `parentPort`. */
   readonly line: MessagePort
   readonly syncRequests: SyncChannel
 }
@@ -55,7 +55,7 @@ export type ToWorker =
       readonly chain: readonly ActorKey[]
       readonly hasTaskQueue: boolean
       readonly place: FlowScope['place'] | undefined
-      /** Undefined if no other run is in its way. */
+      /** Lets the peer's thread take the run back. Undefined if the worker has no other run that could hold this one up. */
       readonly claim: Claim | undefined
     } & Pick<Invocation, 'kind' | 'method' | 'args' | 'closure' | 'ifAsync'>)
   | { readonly t: 'cancel'; readonly run: number }
@@ -79,7 +79,7 @@ export interface WorkerRequest {
 export type AnswerTo = { readonly value: unknown } | { readonly error: ErrorFrame }
 
 export type FromWorker =
-  /** `mustClose`: the thread has services to close, and then ends by itself, once its line is closed. */
+  /** `mustClose`: the thread has services. When its `line` is closed, it closes them, and then ends by itself. */
   | { readonly t: 'ready'; readonly initial: Uint8Array; readonly mustClose?: boolean }
   /** The object, or its replacement, has begun with the state. */
   | { readonly t: 'begun' }
@@ -88,10 +88,10 @@ export type FromWorker =
   | { readonly t: 'strayed'; readonly error: ErrorFrame }
   /** A read or a watched method has returned a promise. */
   | { readonly t: 'detach'; readonly run: number }
-  /** [reader-never-guesses] */
+  /** A read in the reader has needed more than the state, and must run in the actor's own thread [reader-never-guesses]. */
   | { readonly t: 'needsObject'; readonly run: number }
   | { readonly t: 'done'; readonly run: number; readonly outcome: Outcome }
-  /** Gets an `answer` or `failed` with the same number. */
+  /** The peer's thread replies with `answer` or `failed`, and the same number in `call`. */
   | ({ readonly t: 'request'; readonly call: number } & WorkerRequest)
   /** Gets no answer. */
   | ({ readonly t: 'notice' } & WorkerRequest)
@@ -102,7 +102,7 @@ export type Claim = Int32Array
 
 export const newClaim = (): Claim => new Int32Array(new SharedArrayBuffer(4))
 
-/** True for the first of the two threads that calls it. */
+/** True only for the first of the two threads that calls this function. The run then belongs to that thread. */
 export const takeClaim = (claim: Claim): boolean => Atomics.exchange(claim, 0, 1) === 0
 
 export const isClaimed = (claim: Claim): boolean => Atomics.load(claim, 0) === 1

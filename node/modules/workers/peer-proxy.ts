@@ -45,7 +45,7 @@ import { followRelayed } from './watches.ts'
 /** The connection of a worker to the thread that started it. */
 export interface Line {
   readonly post: (message: FromWorker, buffers: ArrayBuffer[]) => void
-  /** Answers at once. */
+  /** Blocks this thread until the peer's thread has answered, which it does at once. */
   readonly ask: (syncRequest: WorkerRequest) => AnswerTo
   readonly clock: Clock
 }
@@ -56,7 +56,7 @@ export interface PeerProxyInit extends Line {
   readonly info: TypeInfo
 }
 
-/** A result. Undefined for a send. */
+/** The encoded result of a request. Undefined if it has none, like a send. */
 type Answered = Uint8Array | undefined
 
 type SyncHandlers = WorkerRequests['syncHandlers']
@@ -68,7 +68,7 @@ type AsyncArgs<Name extends AsyncName> =
 export class PeerProxy {
   readonly #init: PeerProxyInit
   readonly #waiting = new Map<number, PromiseWithResolvers<Answered>>()
-  /** Finds the run of a scope by the one object in it that belongs to the run alone. */
+  /** Finds the run of a scope by its `chain`, of which `WorkerSide` makes a new array for each run. */
   readonly #runs = new WeakMap<readonly ActorKey[], number>()
   readonly kv: KeyValueStore
   #next = 1
@@ -158,7 +158,7 @@ export class PeerProxy {
     return this.#present
   }
 
-  /** Resolves when everything before that run is durable. */
+  /** The output gate: resolves when all changes before `run` are durable. */
   async pass(run: number): Promise<void> {
     await this.#request('pass', [run])
   }
@@ -168,7 +168,7 @@ export class PeerProxy {
     await this.#request('checkpoint', [run, patches, hasUsedIds], moved(patches))
   }
 
-  /** The names of a workflow that is over get no answers, so they are forgotten then. */
+  /** A workflow that has ended gets no answers to its open requests. So they are forgotten when `life` is cancelled. */
   flow(run: number, place: FlowScope['place'], life: Cancellation): FlowScope {
     const calls: number[] = []
     life.listen(() => {
@@ -202,7 +202,7 @@ export class PeerProxy {
         cancel: (id) => this.#ask('cancelWorkflow', run, id),
         list: () => this.workflows(run),
       },
-      // References make one-way calls, and send them themselves.
+      // Never used: in a worker, a reference passes its sends to the peer's thread itself (`#refTo`).
       send: () => {},
       set: (id, when, method, values) => {
         const args = ownOutput(encodeArguments(values, `${info.name}.${method}`))
@@ -254,7 +254,7 @@ export class PeerProxy {
     return this.#abortable(signal, t, this.#calling(target, method, args, options))
   }
 
-  /** Removes the abort listener when the request has ended. */
+  /** Makes a request that `signal` aborts. Removes the listener from `signal` when the request has ended. */
   #abortable<Name extends AsyncName>(
     signal: AbortSignal | undefined,
     name: Name,

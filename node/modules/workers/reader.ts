@@ -3,8 +3,8 @@
 // `train()` has been computing for a second, and `progress()` arrives. The reader starts, and gets the state of the last
 // record, and from then on every patch. It ends some time after the computation.
 //
-// - [reader-has-same-state] A read runs on the state with which it was issued, because its answer waits for that record only.
-//   So a read that has had to wait for the reader, or that changes threads, is issued again (`RunAgain`).
+// - [reader-has-same-state] A read runs on the state with which it was issued, because its answer waits only for the record of
+//   that state. So a read that has had to wait for the reader, or that changes threads, is issued again (`RunAgain`).
 // - [reader-never-guesses] The reader has no services, and no fields of the actor's object. A read that uses any runs again in
 //   the actor's own thread.
 // - [reader-fails-alone] The loss of the reader ends only the reads that run there.
@@ -42,13 +42,13 @@ export const mayUseReader = (info: TypeInfo, { kind, method, closure, scope }: I
 export class ReaderThread {
   readonly #ended = new AbortController()
   readonly #started: Promise<void>
-  /** The records that were made during the start. */
+  /** The changes that were made while the reader started. Undefined after the start. */
   #missed: Parameters<Executor['changed']>[] | undefined = []
   #executor: Executor | undefined
   #running = 0
   hasFailed = false
 
-  /** `version` must be the newest. */
+  /** `version` must be the actor's newest state. */
   constructor({ open, failed }: ReaderThreadInit, version: Version) {
     version.copy.hold()
     this.#started = this.#start(open, version)

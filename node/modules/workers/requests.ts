@@ -38,11 +38,11 @@ export interface WorkerRequestsInit {
   readonly post: (message: ToWorker, buffers?: ArrayBuffer[]) => void
 }
 
-/** The worker side handles the signal itself. */
+/** A signal cannot cross threads, so the worker listens to it, and sends the notice `abort`. */
 type PlainOptions = Omit<CallOptions, 'signal'>
 
 export interface Querying {
-  /** The run that makes the request; undefined if it comes from none. */
+  /** The run that makes the request. Undefined for code outside of any method. */
   readonly run: number | undefined
   readonly type: string
   readonly options: PlainOptions
@@ -62,7 +62,7 @@ const nothing = (): undefined => undefined
 const overText = (what: string): StateError =>
   new StateError(`${what} was used after the method returned: use it before`)
 
-/** References are only passed on here, and need not be usable. */
+/** References in arguments are only encoded again, so they need not be usable. */
 const asReference: MakeRef = (referent) => new Reference(referent)
 
 export class WorkerRequests {
@@ -77,7 +77,10 @@ export class WorkerRequests {
     this.#init = init
   }
 
-  /** Each gets the number of its request first. peer-proxy.ts takes the types of its requests from these three tables. */
+  /**
+   * Each handler's first argument is the number of the request. peer-proxy.ts derives its types from the three tables of
+   * handlers.
+   */
   readonly asyncHandlers = {
     call: (call: number, { run, target, method, args, options }: Calling) =>
       this.#inScope(run, () => this.#init.calls.call(target, method, args, this.#abortable(call, options))),
@@ -90,7 +93,7 @@ export class WorkerRequests {
         const [range] = decodeUser(args, asReference) as [HistoryOptions?]
         return encodeUser(await this.#init.calls.history(target, range), 'result')
       }),
-    /** Without a selection, it answers with the status of the index. */
+    /** Without a `selection`, the answer is the status of the index. */
     query: (
       call: number,
       { run, type, options }: Querying,
@@ -105,7 +108,7 @@ export class WorkerRequests {
       this.#inScope(run, async () =>
         encode(await this.#init.calls.states(type, names, this.#abortable(call, options))),
       ),
-    /** The first request begins the feed. The worker itself ties a feed or a watch to its run. */
+    /** The first request opens the feed. No scope is needed, because the worker closes a feed or a watch when its run ends. */
     nextChange: (_: number, feed: number, type: string, options: Omit<ChangesOptions, 'signal'>) =>
       outside(async () => {
         const changes =
@@ -113,7 +116,7 @@ export class WorkerRequests {
         this.#feeds.set(feed, changes)
         return encode((await changes.next()).value)
       }),
-    /** The next state of a watch, or one that is as fresh as a read. */
+    /** The next state of a watch. With `isFresh`: a state that is as fresh as a read. */
     nextState: (_: number, watch: number, isFresh: boolean) =>
       outside(async () => this.#watches.get(watch)?.[isFresh ? 'fresh' : 'next']()),
     /** Waits at the output gate. */
@@ -141,7 +144,7 @@ export class WorkerRequests {
   /** The worker blocks until it has the answer, because a method uses its task queue in the middle of a statement. */
   readonly syncHandlers = {
     status: (target: Referent) => this.#init.calls.status(target),
-    /** Undefined if nothing has changed since the last time. */
+    /** Undefined if the presences have not changed since the worker last asked. */
     present: () => {
       const known = this.#present
       this.#present = this.#init.present()
@@ -173,7 +176,7 @@ export class WorkerRequests {
     }
   }
 
-  /** The worker is gone, and nobody takes results any more. Its calls continue, like those of a lost host. */
+  /** The worker has ended, so its watches and feeds are closed. Its calls continue, like those of a lost host. */
   end(): void {
     for (const watch of this.#watches.values()) watch.close()
     this.#watches.clear()
@@ -213,8 +216,8 @@ export class WorkerRequests {
   }
 
   /**
-   * After its end, a run makes no more calls. Callbacks that its method left behind make calls outside of any scope, as
-   * they do in this thread.
+   * Runs `work` in the scope of `run`. Callbacks that a finished method has left behind make their calls outside of any scope, as
+   * they would without a worker.
    */
   async #inScope<T>(run: number | undefined, work: () => Promise<T>): Promise<T> {
     const scope = run === undefined ? undefined : this.#init.scope(run)

@@ -8,9 +8,8 @@ import type { Isolation } from '../../kernel/type/isolation.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { within } from '../../ports/timing.ts'
 import type { AnswerTo, FromWorker, SyncChannel, ToWorker, WorkerRequest, WorkerStart } from './messages.ts'
-import { beatEveryMs, Watchdog } from './watchdog.ts'
 
-/** The first data of the worker side, in a real thread or a simulated one. */
+/** The part of `WorkerStart` that `WorkerSide` needs, in a real thread or a simulated one. */
 export type WorkerSideStart = Omit<WorkerStart, 'beats' | 'beatMs' | 'line' | 'syncRequests' | 'module'>
 
 export interface ThreadInit {
@@ -24,9 +23,9 @@ export interface ThreadInit {
 
 export interface Thread {
   post(message: ToWorker, buffers: ArrayBuffer[]): void
-  /** For how many milliseconds in all the thread's event loop was not waiting for events. Answers also while it is blocked. */
+  /** The total time in which the thread's event loop was busy. This works also while the thread is blocked. */
   busyMs(): number
-  /** Nothing is heard of the thread any more. It ends at once, whatever it is doing, unless it has services to close. */
+  /** After this call, no message of the thread arrives. It is terminated at once, unless it has services to close. */
   end(): void
 }
 
@@ -44,7 +43,7 @@ const YOUNG_MB = 8
 /** The threads that are closing their services. */
 const ending = new Set<Promise<unknown>>()
 
-/** A peer waits for this, because its process may end next. */
+/** A peer that stops waits for this promise, because its process may exit next. */
 export const threadsEnded = (): Promise<unknown> => Promise.all(ending)
 
 export const startWorkers =
@@ -84,7 +83,7 @@ export const startWorkers =
       )
     }
     const watchdog =
-      unresponsiveMs === undefined ? undefined : new Watchdog({ clock, beats, unresponsiveMs, hangs })
+      unresponsiveMs === undefined ? undefined : startWatchdog({ clock, beats, unresponsiveMs, hangs })
     line.port1.on('message', (message: FromWorker) => {
       if (message.t === 'ready') mustClose = message.mustClose === true
       if (message.t === 'ask') give({ ...syncRequests, answers: asked.port1 }, answer(message.syncRequest))
@@ -128,4 +127,38 @@ function causeOf(error: unknown, memoryMb: number | undefined): string {
     return `its worker ran out of memory${memoryMb === undefined ? '' : ` (${memoryMb} MB of heap)`}: give it a larger memoryMb, or keep less`
   const text = known ? `${known.name}: ${known.message}` : inspect(error)
   return `its worker ended by an error: ${text}`
+}
+
+/** After this many checks without a beat, the worker is ended. */
+const CHECKS = 8
+
+/** How often a worker has to beat so that every check finds a new beat. */
+const beatEveryMs = (unresponsiveMs: number): number => unresponsiveMs / CHECKS / 2
+
+/**
+ * Calls `hangs` when the worker has not incremented `beats` for about `unresponsiveMs`. It counts checks instead of time, so that
+ * a pause of the peer's own thread is not blamed on the worker.
+ */
+function startWatchdog({
+  clock,
+  beats,
+  unresponsiveMs,
+  hangs,
+}: {
+  clock: Clock
+  beats: Int32Array
+  unresponsiveMs: number
+  hangs: () => void
+}) {
+  let [seen, misses] = [0, 0]
+  const check = (): void => {
+    const count = Atomics.load(beats, 0)
+    // Before the first beat, the thread itself is starting, which has its own time limit.
+    misses = count === seen && count > 0 ? misses + 1 : 0
+    seen = count
+    if (misses < CHECKS) timer = clock.setTimer(unresponsiveMs / CHECKS, check)
+    else hangs()
+  }
+  let timer = clock.setTimer(unresponsiveMs / CHECKS, check)
+  return { stop: () => timer.cancel() }
 }

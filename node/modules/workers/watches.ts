@@ -11,7 +11,7 @@ import { nextValue } from '../watches/values.ts'
 
 type State = WatchState<unknown>
 
-/** States can overtake each other, so each has a number. The value is a patch that replaces everything. */
+/** States can overtake each other, so each has a number. `value` is a patch that replaces the whole value. */
 type Sent = readonly [n: number, state: Omit<State, 'value'>, value: Uint8Array]
 
 /** The side in the peer's thread. Its methods resolve with an encoded state, and reject with the error of the watch. */
@@ -84,7 +84,7 @@ export function followRelayed(
   }
   follow().catch((error: Error) => listener({ ...last, isOver: true, error }))
   const fresh = async (): Promise<void> => {
-    // A failure is a time-out, for which the reader has its own timer, or also reaches the loop above.
+    // Ignore a failure: `Reader` has its own timer for a time-out, and any other error also reaches the loop above.
     while (!last.isOver) {
       const bytes = await fetch(true).catch(() => undefined)
       if (bytes !== undefined) return take(bytes)

@@ -1,11 +1,11 @@
 // An executor in a worker thread, one for each actor. An endless loop, a crash or a full heap stops only that actor.
 // This is the side in the peer's thread, which also makes the calls of the methods, each in the scope of its run.
 //
-// A thread that computes hears no messages. So while it has runs, this side looks at it five times a second: it takes back
-// the reads that are held up, for a second thread (reader.ts), and ends the thread if cancelled work goes on.
+// A thread that computes receives no messages. So while it has runs, this side checks it five times a second. A check takes back
+// the reads that are held up and gives them to a second thread (reader.ts). It also ends the thread if cancelled work goes on.
 //
-// - [cancelled-thread-ends] A thread that still computes for a run `GRACE_MS` after its cancellation is ended. That is no
-//   failure of the actor. If it may as well compute for another write or step, only the cancellation of a write ends it.
+// - [cancelled-thread-ends] A thread that still computes for a run `GRACE_MS` after its cancellation is ended. That is no failure
+//   of the actor. If the thread might be computing for another write or step, only the cancellation of a write ends it.
 
 import { encodePieces } from '../../../checkpoint/records/pieces.ts'
 import { GRACE_MS } from '../../kernel/call/nested-calls.ts'
@@ -47,11 +47,11 @@ import { mayUseReader, NeedsObject, ReaderThread } from './reader.ts'
 import { type PeerCalls, WorkerRequests } from './requests.ts'
 import type { StartThread, Thread, ThreadInit } from './thread.ts'
 
-const LOOK_MS = 200
-/** A thread that was busy for more than half of one interval counts as computing for so many, which covers a checkpoint. */
-const BUSY_LOOKS = 5
-/** A little more than `GRACE_MS`, so that the host has recorded the end of the run before its thread goes. */
-const GRACE_LOOKS = GRACE_MS / LOOK_MS + 2
+const CHECK_MS = 200
+/** A thread that was busy for over half an interval counts as computing for this many checks, which covers a checkpoint. */
+const BUSY_CHECKS = 5
+/** A little more than `GRACE_MS`, so that the host has recorded the end of the run before its thread is ended. */
+const GRACE_CHECKS = GRACE_MS / CHECK_MS + 2
 /** A reader takes half a second to start, so it stays for this long after a computation, in case another follows. */
 const READER_IDLE_MS = 10_000
 
@@ -88,18 +88,18 @@ interface Running {
   readonly claim: Claim | undefined
   readonly resolve: (outcome: Outcome) => void
   readonly reject: (error: ExecutorLost | RunAgain) => void
-  /** The number of the last look before it was issued, and before it was cancelled. */
+  /** The value of `#checks` when the run was issued, and when it was cancelled. */
   readonly issuedAt: number
   cancelledAt?: number
-  /** It is a read that has returned a promise. */
+  /** The run is a read that has returned a promise, so other runs can proceed beside it. */
   isDetached?: boolean
 }
 
 const isRead = ({ work: { kind } }: Running): boolean => kind === 'read' || kind === 'tracked'
 const hasBegun = ({ claim }: Running): boolean => claim === undefined || isClaimed(claim)
-/** The method of a workflow is open all the time, and mostly waits. */
-const isLasting = ({ work }: Running): boolean => work.scope.supervisor?.isLasting === true
-/** Such a run has the thread to itself. */
+/** Whether the run is the method of a workflow, which stays open all the time, and mostly waits. */
+const isWorkflow = ({ work }: Running): boolean => work.scope.supervisor?.isLasting === true
+/** A read that has not returned a promise has the thread to itself. */
 const isSynchronous = (running: Running): boolean => isRead(running) && !running.isDetached
 
 class WorkerExecutor implements Executor {
@@ -109,22 +109,22 @@ class WorkerExecutor implements Executor {
   readonly #requests: WorkerRequests
   readonly #isolation: Isolation
   readonly #settings: WorkerExecutorSettings
-  readonly #look: Debounce
+  readonly #nextCheck: Debounce
   readonly #runs = new Map<number, Running>()
   #initial: Uint8Array = new Uint8Array()
-  /** Settles when the object was made, or has taken a state. */
-  #taking: PromiseWithResolvers<void> | undefined
+  /** Settles when the worker has made the object, or has given it a state. */
+  #objectReady: PromiseWithResolvers<void> | undefined
   #isOpen = false
   #next = 1
-  #over: ExecutorLost | undefined
+  #endedWith: ExecutorLost | undefined
   #reader: ReaderThread | undefined
-  #looks = 0
-  /** The thread's `busyMs` at the last look, and when that was. Undefined while it has no runs. */
+  #checks = 0
+  /** The thread's `busyMs` at the last check, and the time of that check. Undefined while the thread has no runs. */
   #sample: { readonly busyMs: number; readonly at: number } | undefined
-  /** The last look that has found the thread busy, and the last at which a reader was of use. */
+  /** The numbers of the last check that has found the thread busy, and of the last one at which the reader was needed. */
   #busyAt = Number.NEGATIVE_INFINITY
   #readerUsedAt = 0
-  /** At the last look, a write or a step was computing. */
+  /** Whether a write or a step was computing at the last check. */
   #holdsUpReads = false
 
   constructor(init: ExecutorInit, isolation: Isolation, settings: WorkerExecutorSettings) {
@@ -133,7 +133,7 @@ class WorkerExecutor implements Executor {
     const { maxBytes, calls, startThread, clock, isReader = false } = settings
     this.#isolation = isolation
     this.#settings = settings
-    this.#look = new Debounce(clock, LOOK_MS, () => this.#lookAtThread())
+    this.#nextCheck = new Debounce(clock, CHECK_MS, () => this.#checkThread())
     const { meshId, key, peer, boot, restarts, restored, epoch } = context
     this.#requests = new WorkerRequests({
       calls,
@@ -154,7 +154,7 @@ class WorkerExecutor implements Executor {
       answer: (syncRequest) => this.#requests.answer(syncRequest),
       lost: (cause) => this.#lost(cause),
     })
-    this.ready = this.#take()
+    this.ready = this.#awaitObject()
   }
 
   get initial(): Uint8Array {
@@ -172,33 +172,33 @@ class WorkerExecutor implements Executor {
     }
     copy.letGo()
     this.check()
-    const taken = this.#take()
+    const taken = this.#awaitObject()
     this.#post({ t: 'begin', isInitial, fields })
     await taken
   }
 
   async renew(): Promise<void> {
     this.check()
-    const taken = this.#take()
+    const taken = this.#awaitObject()
     this.#post({ t: 'renew' })
     await taken
   }
 
   run(work: Invocation): Promise<Outcome> {
-    if (this.#over !== undefined) return Promise.reject(this.#over)
+    if (this.#endedWith !== undefined) return Promise.reject(this.#endedWith)
     if (!this.#settings.isReader) {
       if (this.#goesToReader(work)) return this.#readerAt(work.base).run(work)
       if (work.overtakes) return Promise.reject(new RunAgain())
     }
     const run = this.#next++
     return new Promise((resolve, reject) => {
-      // The scope of the calls that the run makes. The worker has the method's own scope and its state.
+      // This scope is for the calls that the run makes. The method itself has another scope in the worker, with its state.
       const scope = new CallScope(work.scope, this)
       const claim = this.#runs.size > 0 ? newClaim() : undefined
-      const running = { work, scope, claim, resolve, reject, issuedAt: this.#looks }
+      const running = { work, scope, claim, resolve, reject, issuedAt: this.#checks }
       this.#runs.set(run, running)
       this.#begin(run, running)
-      this.#look.ask()
+      this.#nextCheck.ask()
     })
   }
 
@@ -220,15 +220,15 @@ class WorkerExecutor implements Executor {
     this.#reader?.changed(version, encoded)
   }
 
-  /** Users' classes are not notified. */
+  /** Only built-in actors are notified of their changes, and they never run in a worker. */
   notify(): void {}
 
   check(): void {
-    if (this.#over !== undefined) throw this.#over
+    if (this.#endedWith !== undefined) throw this.#endedWith
   }
 
   end(): void {
-    if (this.#over === undefined) this.#close(new ExecutorLost('its object is over'))
+    if (this.#endedWith === undefined) this.#close(new ExecutorLost('its object is over'))
   }
 
   #begin(run: number, running: Running): void {
@@ -254,63 +254,67 @@ class WorkerExecutor implements Executor {
       moved(args),
     )
     cancellation.listen(() => {
-      running.cancelledAt = this.#looks
+      running.cancelledAt = this.#checks
       if (this.#withdraw(running)) this.#done(run, { error: toFrame(cancellation.signal.reason) })
       else this.#post({ t: 'cancel', run })
     })
   }
 
-  /** True if it is a call that has not begun, and now never will. */
+  /** Takes a call back that the worker has not begun. If the result is true, the worker never will begin it. */
   #withdraw({ work, claim }: Running): boolean {
     return claim !== undefined && work.scope.supervisor === undefined && takeClaim(claim)
   }
 
   get #isBusy(): boolean {
-    return this.#looks - this.#busyAt < BUSY_LOOKS
+    return this.#checks - this.#busyAt < BUSY_CHECKS
   }
 
-  /** The runs that have begun, and have lasted for a whole interval. The method of a workflow only waits. */
+  /** The runs that have begun, and have lasted for a whole interval. Without the methods of workflows, which only wait. */
   get #longRuns(): readonly Running[] {
     return [...this.#runs.values()].filter(
-      (running) => !isLasting(running) && this.#looks - running.issuedAt > 1 && hasBegun(running),
+      (running) => !isWorkflow(running) && this.#checks - running.issuedAt > 1 && hasBegun(running),
     )
   }
 
-  #lookAtThread(): void {
+  #checkThread(): void {
     const [last, sample] = [this.#sample, { busyMs: this.#thread.busyMs(), at: this.#settings.clock.now() }]
-    this.#looks++
+    this.#checks++
     if (last !== undefined && sample.busyMs - last.busyMs > (sample.at - last.at) / 2)
-      this.#busyAt = this.#looks
+      this.#busyAt = this.#checks
     const suspects = this.#isBusy ? this.#longRuns : []
-    if (this.#computesInVain(suspects)) return this.#lost(CANCELLED, true)
+    if (this.#computesForCancelledRun(suspects)) return this.#lost(CANCELLED, true)
     this.#holdsUpReads = suspects.some((running) => !isRead(running))
     if (this.#holdsUpReads) this.#freeReads()
-    if (this.#holdsUpReads || this.#reader?.isIdle === false) this.#readerUsedAt = this.#looks
-    if ((this.#looks - this.#readerUsedAt) * LOOK_MS >= READER_IDLE_MS) {
+    if (this.#holdsUpReads || this.#reader?.isIdle === false) this.#readerUsedAt = this.#checks
+    if ((this.#checks - this.#readerUsedAt) * CHECK_MS >= READER_IDLE_MS) {
       this.#reader?.end()
       this.#reader = undefined
     }
-    const goesOn = this.#reader !== undefined || this.#runs.values().some((each) => !isLasting(each))
+    const goesOn = this.#reader !== undefined || this.#runs.values().some((each) => !isWorkflow(each))
     this.#sample = goesOn ? sample : undefined
-    if (goesOn) this.#look.ask()
+    if (goesOn) this.#nextCheck.ask()
   }
 
-  /** [cancelled-thread-ends]. The thread computes for one of the `suspects`, and only a synchronous read gives itself away. */
-  #computesInVain(suspects: readonly Running[]): boolean {
-    const isOverdue = ({ cancelledAt = this.#looks }: Running) => this.#looks - cancelledAt >= GRACE_LOOKS
+  /**
+   * Whether to end the thread [cancelled-thread-ends]. It computes for one of the `suspects`. Which one is known only if there is
+   * a synchronous read among them, so otherwise all writes and steps must be overdue.
+   */
+  #computesForCancelledRun(suspects: readonly Running[]): boolean {
+    const isOverdue = ({ cancelledAt = this.#checks }: Running) => this.#checks - cancelledAt >= GRACE_CHECKS
     const blocker = suspects.find(isSynchronous)
     if (blocker !== undefined) return isOverdue(blocker)
     if (!suspects.some(isOverdue)) return false
     return this.#runs
       .values()
-      .every((each) => isOverdue(each) || isRead(each) || isLasting(each) || !hasBegun(each))
+      .every((each) => isOverdue(each) || isRead(each) || isWorkflow(each) || !hasBegun(each))
   }
 
   #freeReads(): void {
     for (const [run, running] of this.#runs)
       if (this.#goesToReader(running.work) && this.#withdraw(running))
         this.#remove(run)!.reject(new RunAgain())
-      else if (!this.#init.info.ownState) running.work.detach?.() // A watch that stays must not hold up the others.
+      // A watch that stays in this thread must not hold up the other watches.
+      else if (!this.#init.info.ownState) running.work.detach?.()
   }
 
   #goesToReader(work: Invocation): boolean {
@@ -334,26 +338,26 @@ class WorkerExecutor implements Executor {
         },
         version,
       )
-    this.#readerUsedAt = this.#looks
-    this.#look.ask()
+    this.#readerUsedAt = this.#checks
+    this.#nextCheck.ask()
     return this.#reader
   }
 
   #post(message: ToWorker, buffers: ArrayBuffer[] = []): void {
-    if (this.#over === undefined) this.#thread.post(message, buffers)
+    if (this.#endedWith === undefined) this.#thread.post(message, buffers)
   }
 
   #hear(message: FromWorker): void {
-    if (this.#over !== undefined) return // [uncommitted-work-is-void]: what a lost thread still says is discarded
+    if (this.#endedWith !== undefined) return // Discard what a lost thread still sends [uncommitted-work-is-void].
     switch (message.t) {
       case 'ready':
         this.#initial = message.initial
         this.#isOpen = true
-        return this.#taking?.resolve()
+        return this.#objectReady?.resolve()
       case 'begun':
-        return this.#taking?.resolve()
+        return this.#objectReady?.resolve()
       case 'broken':
-        return this.#taking?.reject(thrownBy(message.error))
+        return this.#objectReady?.reject(thrownBy(message.error))
       case 'strayed':
         return this.#init.strayed(plainError(message.error))
       case 'detach':
@@ -386,30 +390,33 @@ class WorkerExecutor implements Executor {
     return running
   }
 
-  /** Only methods may take as long as they like. A module, a constructor or `loadState` that hangs ends the thread. */
-  #take(): Promise<void> {
-    this.#taking = Promise.withResolvers()
+  /**
+   * Waits for `ready` or `begun`. Only methods have no time limit: a module, a constructor or `loadState` that hangs ends the
+   * thread.
+   */
+  #awaitObject(): Promise<void> {
+    this.#objectReady = Promise.withResolvers()
     const timer = this.#settings.clock.setTimer(ACTIVATE_MS, () =>
       this.#lost(`its worker was not ready within ${ACTIVATE_MS} ms`),
     )
-    return this.#taking.promise.finally(() => timer.cancel())
+    return this.#objectReady.promise.finally(() => timer.cancel())
   }
 
-  /** Reports the loss, once [executor-fails-alone]. */
+  /** Ends the thread, and reports its loss to the actor, once [executor-fails-alone]. */
   #lost(cause: string, wasCancelled = false): void {
-    if (this.#over !== undefined) return
+    if (this.#endedWith !== undefined) return
     const error = new ExecutorLost(cause)
-    this.#over = error
+    this.#endedWith = error
     if (this.#isOpen) this.#init.lost(this, cause, wasCancelled)
     this.#close(error)
   }
 
   #close(error: ExecutorLost): void {
-    this.#over = error
-    this.#look.stop()
+    this.#endedWith = error
+    this.#nextCheck.stop()
     this.#reader?.end()
     this.#requests.end()
-    this.#taking?.reject(error)
+    this.#objectReady?.reject(error)
     for (const { scope, reject } of this.#runs.values()) {
       scope.open = false
       reject(error)
@@ -419,7 +426,7 @@ class WorkerExecutor implements Executor {
   }
 }
 
-/** A host without room for another thread is not the fault of the class. */
+/** Throws ExecutorLost, because a host without room for another thread is not the fault of the class. */
 function started(startThread: StartThread, init: ThreadInit): Thread {
   try {
     return startThread(init)
@@ -428,7 +435,7 @@ function started(startThread: StartThread, init: ThreadInit): Thread {
   }
 }
 
-/** Rebuilds an error of the class in this thread. */
+/** Rebuilds in this thread an error that the app's class has thrown in the worker. */
 function thrownBy(frame: ErrorFrame): Error {
   if (frame.name === UNFIT) return new UnfitState(frame.message)
   return frame.kind === 'mesh' ? fromFrame(frame, () => undefined) : plainError(frame)

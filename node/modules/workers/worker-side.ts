@@ -6,7 +6,7 @@ import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { Builder } from '../../../checkpoint/records/pieces.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { ActorClasses, ActorContext } from '../../api/actor.ts'
+import type { ActorClasses, ActorContext, AnyActor } from '../../api/actor.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Services } from '../../api/services.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
@@ -14,6 +14,7 @@ import { afterCheckpoint } from '../../kernel/call/keys.ts'
 import { currentScope } from '../../kernel/call/scope.ts'
 import { Context } from '../../kernel/execute/context.ts'
 import type { Invocation, Outcome, Version } from '../../kernel/execute/executor.ts'
+import { type Instance, withState } from '../../kernel/execute/instance.ts'
 import { LocalExecutor } from '../../kernel/execute/local-executor.ts'
 import { explain } from '../../kernel/execute/method-errors.ts'
 import { UnfitState } from '../../kernel/execute/migration.ts'
@@ -24,14 +25,13 @@ import { declaredIndexes } from '../queries/rows/indexes.ts'
 import { Flows } from '../workflows/flow.ts'
 import { moved, ownOutput, type ToWorker, takeClaim } from './messages.ts'
 import { type Line, PeerProxy } from './peer-proxy.ts'
-import { readingObject } from './reading-object.ts'
 import type { WorkerSideStart } from './thread.ts'
 
 export interface WorkerSideInit extends Line {
   readonly start: WorkerSideStart
   /** The module's URL, for errors. */
   readonly module: string
-  /** The exports of the module. */
+  /** The actor classes that the app's module exports. */
   readonly classes: ActorClasses
   readonly services?: Services | undefined
 }
@@ -44,7 +44,7 @@ export class WorkerSide {
   readonly #executor: LocalExecutor
   readonly #peer: PeerProxy
   readonly #cancellations = new Map<number, Cancellation>()
-  /** Those runs that are methods of workflows. */
+  /** The runs that are methods of workflows. */
   readonly #workflows = new Set<number>()
   #pieces: Builder | undefined
   #copies = new StateCopies({})
@@ -52,9 +52,9 @@ export class WorkerSide {
   #bytes = 0
   #fields: readonly string[] = []
   readonly #isReader: boolean
-  /** In a reader: the `chain` of each run that has needed more than the state [reader-never-guesses]. */
+  /** In a reader thread: the `chain` of each run that has needed more than the state [reader-never-guesses]. */
   readonly #declined = new WeakSet<readonly ActorKey[]>()
-  /** In a reader of a class with `getState`: an object that has the newest state, and runs nothing. */
+  /** In a reader thread of a class with `getState`: an idle object with the newest state, for the next read. */
   #spare: LocalExecutor | undefined
   readonly #makeExecutor: () => LocalExecutor
 
@@ -105,7 +105,7 @@ export class WorkerSide {
       case 'begin':
         return this.#begin(message)
       case 'renew':
-        return this.#take(this.#executor.renew(this.#version()))
+        return this.#reportBegun(this.#executor.renew(this.#version()))
       case 'changed':
         return this.#changed(message)
       case 'run':
@@ -127,10 +127,10 @@ export class WorkerSide {
     this.#copies = new StateCopies(state)
     this.#fields = fields
     this.#spare = this.#executor
-    this.#take(this.#executor.begin(this.#version(), isInitial))
+    this.#reportBegun(this.#executor.begin(this.#version(), isInitial))
   }
 
-  #take(taking: Promise<void>): void {
+  #reportBegun(taking: Promise<void>): void {
     taking.then(
       () => this.#post({ t: 'begun' }, []),
       (error: unknown) => this.#post({ t: 'broken', error: toFrame(error) }, []),
@@ -202,7 +202,7 @@ export class WorkerSide {
     )
   }
 
-  /** Runs a read in a reader. Undefined if only the actor's own object can answer it [reader-never-guesses]. */
+  /** Runs a read in a reader thread. Undefined if only the actor's own object can answer it [reader-never-guesses]. */
   async #read(work: Invocation): Promise<Outcome | undefined> {
     const { ownState } = this.#info
     const outcome = await (ownState ? this.#readFields(work) : this.#executor.run(work))
@@ -210,7 +210,7 @@ export class WorkerSide {
     return mayLackPrivate || this.#declined.has(work.scope.chain) ? undefined : outcome
   }
 
-  /** Each read has an object to itself [own-state-is-exclusive]. */
+  /** For a class with `getState`. Each read gets an object to itself: it may change the fields [own-state-is-exclusive]. */
   async #readFields(work: Invocation): Promise<Outcome> {
     const [spare, copy] = [this.#spare, work.base.copy.hold()]
     this.#spare = undefined
@@ -225,7 +225,7 @@ export class WorkerSide {
     }
   }
 
-  /** A value cannot leave this thread as it is. */
+  /** A watched method returns its value unencoded, but only bytes may leave this thread. */
   #encoded(method: string, outcome: Outcome): Outcome {
     if ('error' in outcome || outcome.result.length > 0) return outcome
     const { value, ...done } = outcome
@@ -237,7 +237,7 @@ export class WorkerSide {
   }
 
   #done(run: number, outcome: Outcome | undefined): void {
-    // The closures of a workflow outlast its method, until the host cancels the run.
+    // Keep the cancellation of a workflow: its closures outlast its method, until the host cancels the run.
     if (!this.#workflows.has(run)) this.#cancellations.delete(run)
     if (outcome === undefined) return this.#post({ t: 'needsObject', run }, [])
     if ('error' in outcome) return this.#post({ t: 'done', run, outcome }, [])
@@ -254,4 +254,21 @@ function findClass(types: ActorTypes, type: string, module: string): TypeInfo {
   throw new UnfitState(
     `${module} has no actor class ${type} for its worker: ${has}. Export the class under that name from the module that isolation names: export { … as ${type} }`,
   )
+}
+
+/**
+ * The object in a reader thread, for a class that keeps its state in `this.state`. Its constructor does not run, because the
+ * real object's fields may have changed since. Using a public field calls `needsObject`, and a private one throws a TypeError.
+ */
+function readingObject({ type }: TypeInfo, context: ActorContext, needsObject: () => never): Instance {
+  const members: AnyActor = withState(Object.create(type.prototype, { context: { value: context } }))
+  const actor = new Proxy(members, {
+    get: (target, key, receiver) => (key in target ? Reflect.get(target, key, receiver) : needsObject()),
+    has: (target, key) => key in target || needsObject(),
+    getOwnPropertyDescriptor: needsObject,
+    ownKeys: needsObject,
+    defineProperty: needsObject,
+    deleteProperty: needsObject,
+  })
+  return { actor, initial: () => new Uint8Array() }
 }

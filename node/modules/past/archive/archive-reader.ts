@@ -27,7 +27,7 @@ import { lengthOf, type Moment, MomentGone, momentAt, type Past } from './moment
 
 /** The range of a Date. */
 const MOST_TIME = 8.64e15
-/** The last two belong to the option `archive` of a node, which can be given as a source. */
+/** `retentionDays` and `restore` are allowed so that a node's option `archive` can be given as a source. */
 const SOURCE_OPTIONS = { url: true, key: true, credentials: true, retentionDays: true, restore: true }
 
 /** The archive or the backup file does not have what was asked for, or must not be trusted. */
@@ -41,7 +41,7 @@ export class Unrestorable extends Error {
   }
 }
 
-/** The error that an app gets. `done` completes "cannot be". Errors of other causes stay as they are. */
+/** Turns `cause` into the error for an app: "… can't be `done`". Returns `cause` itself if it is not about the archive. */
 export function userErrorOf(address: string, done: string, cause: unknown): unknown {
   const failed = `${address} can't be ${done}: ${reasonOf(cause)}. Nothing was changed`
   if (cause instanceof StoreUnavailable) return new MeshUnavailableError(failed, { executed: 'no', cause })
@@ -82,10 +82,7 @@ export function checkedAddress(address: ArchiveAddress): string {
   }
 }
 
-/**
- * Has `read` use a backup file, a directory or a bucket, with the `key` of the source, and gives its errors advice. `done`
- * completes "can't be".
- */
+/** Opens a backup file, a directory or a bucket for `read`, and closes it afterwards. Errors go through {@link userErrorOf}. */
 export async function readSource<Result>(
   source: string | ArchiveAddress,
   done: string,
@@ -116,7 +113,7 @@ export const NOTHING_THERE = [
 ] as const
 
 export interface FoundMoment extends Moment {
-  /** Set if the wanted time is in it. */
+  /** The gap of the archive that contains the wanted time, if there is one. */
   readonly gap: ArchiveGap | undefined
 }
 
@@ -141,7 +138,7 @@ export class ArchiveReader {
     return new ArchiveReader(catalog, timeline)
   }
 
-  /** The timeline with that number, or else the one that has that time, or else the newest. */
+  /** Opens the timeline with the number `timeline`, or else the one that covers the time `at`, or else the newest. */
   static async open(
     objects: ObjectStore,
     key: Cipher | undefined,
@@ -178,14 +175,14 @@ export class ArchiveReader {
       const reader = await ArchiveReader.of(timelines.storeOf(each), each)
       const since = reachOf(reader.catalog).oldest
       if (since !== undefined && since <= at) return reader
-      // Its moments may be in the manifests that cannot be read [restore-never-guesses].
+      // Do not fall back to an older timeline: the moment may be in this one's unreadable manifests [restore-never-guesses].
       if (since === undefined && reader.catalog.problems.length > 0 && each.at <= at) return reader
       if (since !== undefined || oldest === undefined) oldest = reader
     }
     return oldest!
   }
 
-  /** The newest moment up to that time, in wall-clock milliseconds. All its logs are listed, but not read yet. */
+  /** The newest moment up to `at`, in wall-clock milliseconds. The catalog lists all its journals, but they are not read yet. */
   async moment(at = Number.POSITIVE_INFINITY): Promise<FoundMoment> {
     const { summary, problems } = this.catalog
     const { oldest, newest, gaps } = reachOf(this.catalog)
@@ -215,7 +212,7 @@ export class ArchiveReader {
     return { ...moment, lacks: this.catalog.summary!.lacks?.map((type) => ({ type })) ?? moment.lacks }
   }
 
-  /** Throws BadObject unless the archive has that many blocks of the log. */
+  /** Throws BadObject unless the archive has at least `length` blocks of the log. */
   log(key: LogKey, length = 0): StoredLog {
     const entry = this.catalog.logs.get(key)
     if (entry === undefined || entry.length < length)
@@ -254,7 +251,7 @@ export class ArchiveReader {
   }
 }
 
-/** Whether the moment at that stamp, whose registry has that journal, may need more of it than the archive has. */
+/** Whether the moment at `stamp` may need more blocks of the journal than the archive's `entry` has. */
 export const isShort = (
   entry: ArchivedLog | undefined,
   { status }: JournalEntry,

@@ -42,21 +42,21 @@ import { ForeignArchive, Overtaken, TimelineWriter } from './timeline-writer.ts'
 import { verifyObjects } from './verification.ts'
 import { serveWatermarks, takeWatermark } from './watermark.ts'
 
-/** With a manifest and an object for each busy host, that is a request a second for one host, and less for each of several. */
+/** A round writes a manifest, and an object for each busy host. So a single host causes one request a second. */
 const ROUND_MS = 2000
-/** The pause after a round that could not end, because a host or the head was just changing. */
+/** The pause after a round that has failed because a host or the head was just changing. */
 const SOON_MS = 250
-/** The pause after finding an archive that this mesh must not write. Only a person changes that. */
+/** The pause after finding an archive that this mesh must not write. Long, because only a person can change that. */
 const REFUSED_MS = 60_000
-/** The least time between two timelines that follow damage. */
+/** The least time between two new timelines that each replace a damaged one. */
 const NEW_TIMELINE_MS = 10 * 60_000
 /** How long a peer that stops waits for its last changes to be uploaded. */
 const FLUSH_MS = 3000
-/** After rounds have been held up for so long, they pass silent writers and journals that are out of reach. Within FLUSH_MS. */
-const PASS_AFTER_MS = 1500
-/** The same for the last host of a mesh, whose disk may end with it. */
+/** Rounds that have been held up for this long skip silent writers and unreachable journals. Shorter than `FLUSH_MS`. */
+const SKIP_AFTER_MS = 1500
+/** `FLUSH_MS` for the last host of a mesh, whose disk may be deleted when it stops. */
 const LAST_FLUSH_MS = 15_000
-const GAPS_TOLD = 10
+const GAPS_REPORTED = 10
 
 const status = object<ArchiveStatus>({
   address: text(),
@@ -73,7 +73,7 @@ const status = object<ArchiveStatus>({
   lacks: optional(list(object<Lack>({ type: text(), wholeAt: optional(count) }))),
   problem: optional(text()),
 })
-/** Tells a peer how far the archiver has got. The answer is the retention of its option in milliseconds, or 0. */
+/** Tells a peer how far the archiver has got. The peer answers with its own `retentionMs`, or 0 if it has none. */
 const ARCHIVED = requestType('archived', status, count)
 
 interface Round {
@@ -82,7 +82,7 @@ interface Round {
   /** Replaces the retention of the archive. */
   readonly retentionMs?: number
 }
-/** Asks for a round now. It is answered when that has ended. */
+/** Asks the archiver for a round now. It answers when that round has ended. */
 const ARCHIVE_NOW = requestType(
   'archiveNow',
   object<Round>({ repair: optional(list(text())), retentionMs: optional(count) }),
@@ -92,7 +92,7 @@ const ARCHIVE_NOW = requestType(
 export interface ArchiveInit {
   readonly objects: ObjectStore
   readonly key?: Cipher | undefined
-  /** The least that this peer wants [retention-belongs-to-archive]. */
+  /** The shortest retention that this peer accepts [retention-belongs-to-archive]. */
   readonly retentionMs?: number | undefined
 }
 
@@ -100,15 +100,16 @@ export type MeshView = Pick<MeshHandle, 'self' | 'registry' | 'pointer' | 'membe
 
 const isLive = ({ boots }: RegistryState, { boot }: PeerEntry): boolean => boots.get(boot)?.status === 'live'
 
-/** The live ones. Each is told how far the archiver has got. */
+/** The live hosts and keepers. The archiver reports its status to each of them. */
 export const hostsAndKeepers = (registry: RegistryState): readonly PeerEntry[] =>
   [...registry.peers.values()].filter((each) => (each.canHost || each.canKeep) && isLive(registry, each))
 
 /**
- * A peer that leaves goes on only if no other one can. One without a key comes last, because it would refuse.
+ * The peer that should be the archiver. A leaving peer is chosen only if no other can archive. A peer without a key comes last,
+ * because it would refuse.
  *
- * The boot of a lost peer stays `live` while its recovery waits, which can be days. So membership counts, too, unless `mesh`
- * is the one that is cut off. While peers disagree about that, [one-manifest-per-number] keeps their archivers apart.
+ * The boot of a lost peer stays `live` while its recovery waits, which can be days. So peers that membership has lost are left
+ * out, unless `mesh` itself is cut off. While peers disagree, [one-manifest-per-number] keeps their archivers apart.
  */
 export function archiverOf(mesh: MeshView): PeerEntry | undefined {
   const { registry } = mesh
@@ -128,7 +129,7 @@ export function archiverOf(mesh: MeshView): PeerEntry | undefined {
     )[0]
 }
 
-/** No other peer can change an actor, and the registry has the quorum that a last round needs. */
+/** Whether no other peer can change an actor, and the registry still has the quorum that a last round needs. */
 function isLastHost({ registry, pointer, self }: MeshHandle): boolean {
   const live = hostsAndKeepers(registry!)
   const present = pointer!.replicas.filter(({ peer }) => live.some((each) => each.peer === peer))
@@ -139,7 +140,7 @@ function isLastHost({ registry, pointer, self }: MeshHandle): boolean {
 }
 
 export class Archiver {
-  /** Undefined until an archiver has reported. It stays when there is none any more. */
+  /** The last report of an archiver, also of one that is gone. Undefined before the first report. */
   status: ArchiveStatus | undefined
   readonly #parts: PastParts
   readonly #archive: ArchiveInit | undefined
@@ -151,38 +152,38 @@ export class Archiver {
   /** The timeline in which a round has last met a bad object, and when. */
   #damaged: { readonly timeline: number; readonly at: number } | undefined
   #isRunning = false
-  #toldAt = Number.NEGATIVE_INFINITY
-  /** Since when each round has had to wait for a journal, or to pass one. */
+  #reportedAt = Number.NEGATIVE_INFINITY
+  /** Since when every round has had to wait for a journal, or to skip one. */
   #heldUpSince: number | undefined
-  #heardAt = Number.NEGATIVE_INFINITY
-  /** They wait for a round that begins after their request. */
+  #statusAt = Number.NEGATIVE_INFINITY
+  /** The `ARCHIVE_NOW` requests. Each is answered after a round that began later than the request. */
   #waiting: (() => void)[] = []
   #repair: readonly LogKey[] | undefined
-  /** The retention that a command has set, until a round has taken it. */
+  /** The retention from `setRetention`, until a round has given it to the writer. */
   #newRetentionMs: number | undefined
-  /** What the options of the other peers ask for. */
+  /** The `retentionMs` of each other peer, from its answers to `ARCHIVED`. */
   readonly #leastRetentionMs = new Map<PeerId, number>()
-  /** The archiver can be lost without a change of the registry. */
-  readonly #nextLook: Debounce
+  /** Repeats `registryChanged`, because the archiver can be lost without a change of the registry. */
+  readonly #recheck: Debounce
 
   constructor(parts: PastParts, archive: ArchiveInit | undefined) {
     const { mesh, clock } = parts
     this.#parts = parts
     this.#archive = archive
     this.#wake = new Signal(clock)
-    this.#nextLook = new Debounce(clock, ROUND_MS, () => this.registryChanged())
+    this.#recheck = new Debounce(clock, ROUND_MS, () => this.registryChanged())
     this.#ownership = new Ownership({
       ...parts,
       objects: archive?.objects,
       key: () => this.key(),
       isArchiver: () => this.#isArchiver,
-      isArchiverWell: () => clock.now() - this.#heardAt < RENEW_MS && this.status?.problem === undefined,
+      isArchiverWell: () => clock.now() - this.#statusAt < RENEW_MS && this.status?.problem === undefined,
       hasLaterTimeline: () => this.#writer && this.#writer.later !== undefined,
       gained: () => this.#wake.raise(),
     })
     serveWatermarks(parts)
     mesh.answer(ARCHIVED, (told) => {
-      this.#hear(told)
+      this.#takeStatus(told)
       return archive?.retentionMs ?? 0
     })
     mesh.answer(ARCHIVE_NOW, async ({ repair, retentionMs }) => {
@@ -197,7 +198,7 @@ export class Archiver {
     })
   }
 
-  /** Whether this peer has the option. */
+  /** Whether this peer has the option `archive`. */
   get isSet(): boolean {
     return this.#archive !== undefined
   }
@@ -210,12 +211,15 @@ export class Archiver {
     return known && quota.isSuperseded ? { ...known, problem: SUPERSEDED } : known
   }
 
-  /** That of this peer's option, without credentials. */
+  /** The address in this peer's option `archive`, without credentials. */
   get address(): string | undefined {
     return this.#archive?.objects.address
   }
 
-  /** That of this peer's archive, which is also the default for backups. Throws BadInputError [no-plain-copy-by-accident]. */
+  /**
+   * The key of this peer's archive, and the default for backups. Throws BadInputError if only other peers have one
+   * [no-plain-copy-by-accident].
+   */
   key(): Cipher | undefined {
     const key = this.#archive?.key
     if (key === undefined) checkNobodyHasKey(this.#parts.mesh.registry)
@@ -225,12 +229,12 @@ export class Archiver {
   registryChanged(): void {
     this.#ownership.follow()
     if (!this.#isRunning && this.#isArchiver) void outside(() => this.#run())
-    if (this.isSet && !this.#parts.closed()) outside(() => this.#nextLook.ask())
+    if (this.isSet && !this.#parts.closed()) outside(() => this.#recheck.ask())
   }
 
   stop(): void {
     this.#wake.raise()
-    this.#nextLook.stop()
+    this.#recheck.stop()
     this.#ownership.stop()
     void this.#archive?.objects.close()
   }
@@ -264,12 +268,12 @@ export class Archiver {
       await within(clock, this.#ownership.release(), FLUSH_MS, undefined).catch(() => {})
   }
 
-  /** Resolves when all that was answered so far is uploaded, or after a few seconds. Never rejects. */
+  /** Resolves when all changes that were acknowledged so far are uploaded, or after `FLUSH_MS`. Never rejects. */
   async flush(): Promise<void> {
     if (this.status?.problem === undefined) await this.#askForRound({}, FLUSH_MS).catch(() => {})
   }
 
-  /** Like {@link flush}, but it tries again for that long while the archiver changes, or fails to add to its timeline. */
+  /** Like {@link flush}, but tries again for `timeoutMs` while the archiver changes, or fails to add to its timeline. */
   async flushPatiently(timeoutMs: number): Promise<void> {
     const { clock, closed } = this.#parts
     const until = clock.now() + timeoutMs
@@ -284,8 +288,8 @@ export class Archiver {
   }
 
   /**
-   * The archive of this mesh, as of its last manifest: the present timeline, or the one that it wrote at that wall-clock time.
-   * Undefined if this peer lacks the option. Rejects like ArchiveReader.
+   * The archive of this mesh, as of its last manifest: the present timeline, or the timeline of the wall-clock time `at`.
+   * Undefined if this peer lacks the option `archive`. Rejects like ArchiveReader.
    */
   async open(at = Number.POSITIVE_INFINITY): Promise<ArchiveReader | undefined> {
     if (this.#archive === undefined) return undefined
@@ -297,7 +301,7 @@ export class Archiver {
     return timeline && ArchiveReader.of(this.#timelines.storeOf(timeline), timeline)
   }
 
-  /** For histories. Rejects with StoreUnavailable or BadObject. */
+  /** The archived journals, for `HistoryReader`. Rejects with StoreUnavailable or BadObject. */
   readonly journals: ArchivedJournals = async () => {
     const reader = this.#writer ? new ArchiveReader(this.#writer.catalog) : await this.open()
     return reader?.journals() ?? []
@@ -321,7 +325,7 @@ export class Archiver {
     const { mesh, clock, closed } = this.#parts
     const { objects } = this.#required('taking the archive over')
     const acquire = async () => {
-      await this.#timelines.all() // [one-key-per-address]
+      await this.#timelines.all() // Fail for a wrong key before the lease is written with it [one-key-per-address].
       await this.#ownership.acquire()
       return (await this.#timelines.all()).at(-1)
     }
@@ -375,14 +379,14 @@ export class Archiver {
   async #askForRound(request: Round, timeoutMs: number): Promise<void> {
     const { mesh } = this.#parts
     const archiver = archiverOf(mesh)
-    if (archiver) this.#hear(await mesh.ask(archiver.peer, ARCHIVE_NOW, request, timeoutMs))
+    if (archiver) this.#takeStatus(await mesh.ask(archiver.peer, ARCHIVE_NOW, request, timeoutMs))
   }
 
-  /** A new archiver that cannot read the archive knows less than the one before it. */
-  #hear(told: ArchiveStatus): void {
+  /** A new archiver that cannot read the archive reports no timeline. Then the former archiver's figures are kept. */
+  #takeStatus(told: ArchiveStatus): void {
     const known = told.timeline === undefined && told.address === this.status?.address ? this.status : told
     this.status = { ...known, archiver: told.archiver, problem: told.problem }
-    this.#heardAt = this.#parts.clock.now()
+    this.#statusAt = this.#parts.clock.now()
   }
 
   async #run(): Promise<void> {
@@ -406,17 +410,17 @@ export class Archiver {
     this.#isRunning = false
   }
 
-  /** `attempt`: 1, unless the rounds before it have ended with `again`. */
+  /** `attempt` counts from 1, and grows while the rounds end with `again`. */
   async #round(attempt: number): Promise<'done' | 'again' | 'refused'> {
-    // A deployment fails a round or two, which is nobody's problem.
-    const lasting = (problem: string): string | undefined =>
+    // A deployment makes a round or two fail. So report a problem only when it has lasted for `ROUND_MS`.
+    const ifLasting = (problem: string): string | undefined =>
       attempt * SOON_MS > ROUND_MS ? problem : this.status?.problem
     const now = this.#parts.clock.now()
     this.#heldUpSince ??= now
-    const mayPass = now - this.#heldUpSince >= PASS_AFTER_MS
+    const maySkip = now - this.#heldUpSince >= SKIP_AFTER_MS
     try {
       const writer = await this.#openWriter()
-      const watermark = await takeWatermark(this.#parts, mayPass)
+      const watermark = await takeWatermark(this.#parts, maySkip)
       if (this.#repair) writer.repair(this.#repair)
       const { retentionMs: own = 0 } = this.#archive!
       const wanted = hostsAndKeepers(this.#parts.mesh.registry!).map(
@@ -424,15 +428,17 @@ export class Archiver {
       )
       writer.retentionMs = Math.max(this.#newRetentionMs ?? writer.retentionMs, own, ...wanted)
       this.#repair = this.#newRetentionMs = undefined
-      const hasPassed = await writer.advance(watermark, mayPass)
+      const hasSkipped = await writer.advance(watermark, maySkip)
       const { awaited, unanswered } = watermark
-      if (!hasPassed && awaited === undefined && unanswered.size === 0) this.#heldUpSince = undefined
-      this.#tell(
-        awaited && lasting(`it waits for the journal of ${awaited}, which neither answers nor is recovered`),
+      if (!hasSkipped && awaited === undefined && unanswered.size === 0) this.#heldUpSince = undefined
+      this.#report(
+        awaited &&
+          ifLasting(`it waits for the journal of ${awaited}, which neither answers nor is recovered`),
       )
       return awaited === undefined && writer.restorable.at(-1)?.to ? 'done' : 'again'
     } catch (error) {
-      // [damage-ends-timeline]. A store that spoils every upload must not get all the data again and again.
+      // Begin a new timeline [damage-ends-timeline], but rarely: a store that spoils every upload would get all data again and
+      // again.
       if (error instanceof BadObject && this.#writer) {
         const isRepeated = now - (this.#damaged?.at ?? Number.NEGATIVE_INFINITY) < NEW_TIMELINE_MS
         if (!isRepeated) {
@@ -445,9 +451,9 @@ export class Archiver {
       const isRefused = isForeign || error instanceof BadObject
       if (isRefused || error instanceof Overtaken) this.#writer = undefined
       if (isForeign) this.status = undefined
-      const isPassing = error instanceof Overtaken || error instanceof MeshUnavailableError
-      this.#tell(isPassing ? lasting(reasonOf(error)) : problemOf(error))
-      return isRefused ? 'refused' : isPassing ? 'again' : 'done'
+      const isTransient = error instanceof Overtaken || error instanceof MeshUnavailableError
+      this.#report(isTransient ? ifLasting(reasonOf(error)) : problemOf(error))
+      return isRefused ? 'refused' : isTransient ? 'again' : 'done'
     }
   }
 
@@ -457,9 +463,9 @@ export class Archiver {
     if (this.#writer && succeeds === this.#succeeds) return this.#writer
     this.#writer = undefined
     this.#succeeds = succeeds
-    const goOn = (): void => {
+    const onProgress = (): void => {
       if (!this.#isArchiver) throw new Overtaken()
-      if (clock.now() - this.#toldAt > 2 * ROUND_MS) this.#tell(undefined)
+      if (clock.now() - this.#reportedAt > 2 * ROUND_MS) this.#report(undefined)
     }
     const { retentionDays } = this.status ?? {}
     const retentionMs = retentionDays ? retentionMsOf(retentionDays) : this.#archive!.retentionMs
@@ -468,18 +474,21 @@ export class Archiver {
       timelines: this.#timelines,
       retentionMs,
       damaged: this.#damaged?.timeline,
-      goOn,
+      onProgress,
       renewLease: () => this.#ownership.renew(),
     })
     return this.#writer
   }
 
-  #tell(problem: string | undefined): void {
+  #report(problem: string | undefined): void {
     const { mesh, clock, closed } = this.#parts
     if (closed()) return
     const writer = this.#writer
-    const known = writer && { ...toldOf(writer.catalog, writer.restorable), timeline: writer.timeline.number }
-    this.#hear({
+    const known = writer && {
+      ...figuresOf(writer.catalog, writer.restorable),
+      timeline: writer.timeline.number,
+    }
+    this.#takeStatus({
       address: this.#archive!.objects.address,
       archiver: mesh.self,
       gaps: [],
@@ -490,22 +499,22 @@ export class Archiver {
       ...(writer?.lacks.length && { lacks: writer.lacks }),
       problem,
     })
-    this.#toldAt = clock.now()
+    this.#reportedAt = clock.now()
     const others = hostsAndKeepers(mesh.registry!).filter(({ peer }) => peer !== mesh.self)
     for (const { peer } of others)
       mesh.ask(peer, ARCHIVED, this.status!, ROUND_MS).then(
         (leastMs) => this.#leastRetentionMs.set(peer, isHost(mesh, peer) ? leastMs : 0),
-        () => {}, // The next round tells it again.
+        () => {}, // The next round sends the status again.
       )
   }
 }
 
-function toldOf(catalog: Catalog, spans: readonly Span[]) {
+function figuresOf(catalog: Catalog, spans: readonly Span[]) {
   const reach = reachOf(catalog, spans)
   const { retentionMs } = catalog.summary ?? {}
   return {
     ...reach,
-    gaps: reach.gaps.slice(-GAPS_TOLD),
+    gaps: reach.gaps.slice(-GAPS_REPORTED),
     manifest: catalog.newest,
     retentionDays: retentionMs && retentionMs / DAY_MS,
   }

@@ -28,40 +28,40 @@ import type { Clock } from '../../../ports/ports.ts'
 import { Signal, sleep } from '../../../ports/timing.ts'
 
 export const RENEW_MS = 5000
-/** Three renewals may fail. It is also what a successor waits after a crash. */
+/** Three renewals may fail before the lease expires. After a crash, a successor waits this long. */
 export const LEASE_MS = 4 * RENEW_MS
 const LOOK_MS = 500
-/** Only peers of the holder compete with a renewal, so more attempts mean that the store lists too late. */
+/** Only the holder's own peers compete with a renewal. If this many attempts fail, the store lists new objects too late. */
 const ATTEMPTS = 4
-/** A deployment adds two. A mesh that returns after more is still known by its timeline, until that expires. */
+/** A deployment adds two former holders. A mesh that has dropped out of the list is still known by its timeline. */
 const FORMER_HOLDERS = 256
 
 interface Holding {
   /** The end of the ID of a mesh, or of a founder whose mesh does not exist yet. */
   readonly holder: string
-  /** Those before it, oldest first. */
+  /** The former holders, oldest first. */
   readonly formers: readonly string[]
-  /** The holder has given it back. */
+  /** The holder has given the lease back. */
   readonly isFree: boolean
   /** The last mesh has stopped in order, and the archive has all its changes. */
   readonly isComplete: boolean
 }
 const HOLDER_LENGTH = 12
-/** Each renewal repeats what it has read, so a forger must not choose its size. */
+/** Limited in length, because each renewal copies the IDs that it has read, which a forger could make huge. */
 const holderId = text(HOLDER_LENGTH)
 const holding = object<Holding>({ holder: holderId, formers: list(holderId), isFree: flag, isComplete: flag })
 
 export const holderOf = (id: string): string => id.slice(-HOLDER_LENGTH)
 /** Names count down, so that the newest is listed first, also among thousands in a bucket that allows no deletions. */
 const FIRST_NAME = 999_999_999_999
-/** Only a stranger's object leads here. A lease beyond it would not be listed, so the archive would pass for vacant. */
+/** Only a forged object gets this high. A lease with a higher number would not be listed, so the archive would look vacant. */
 const LAST_NUMBER = 99_999_999_999
 const ENOUGH_LISTED = 100
 const nameOf = (number: number): string => `leases/${FIRST_NAME - number}`
 
 /** One process's view of the lease. Its methods reject with StoreUnavailable, and must not overlap. */
 export class Lease {
-  /** As of the last request. Undefined if there is none, or if it cannot be read. */
+  /** The lease as of the last request. Undefined if there is no lease, or if it cannot be read. */
   seen: Holding | undefined
   readonly #store: PartStore
   readonly #clock: Clock
@@ -74,7 +74,7 @@ export class Lease {
     this.#clock = clock
   }
 
-  /** Whether there is none, or its holder has given it back or let it expire. */
+  /** Whether there is no lease, or its holder has given it back or let it expire. */
   get isVacant(): boolean {
     return this.#number === 0 || this.seen?.isFree === true || this.#quietMs >= LEASE_MS
   }
@@ -87,11 +87,11 @@ export class Lease {
     if (!isSame) this.seen = number === 0 ? undefined : await this.#read(number)
     this.#number = number
     this.#lookedAt = this.#clock.now()
-    // [expiry-needs-no-clock]: a request that has hung, or a pause of this process, counts no more than a usual interval.
+    // Count at most `RENEW_MS`, or a hanging request or a pause of this process would expire the lease [expiry-needs-no-clock].
     this.#quietMs = isSame ? this.#quietMs + Math.min(RENEW_MS, this.#lookedAt - since) : 0
   }
 
-  /** Replaces the lease that was seen last. False if somebody else was faster; then it has looked again. */
+  /** Replaces the lease in `seen`. Resolves with false if another writer was faster, and then `seen` has that writer's lease. */
   async write(id: string, { isFree = false, isComplete = false } = {}): Promise<boolean> {
     const [holder, number] = [holderOf(id), this.#number + 1]
     if (number > LAST_NUMBER)
@@ -107,13 +107,13 @@ export class Lease {
     this.seen = value
     this.#number = number
     this.#quietMs = 0
-    // The one before stays for readers that have just listed it. The next renewal repeats a removal that fails.
+    // Keep the previous lease for readers that have just listed it. The next renewal repeats a removal that fails.
     const old = numbers.filter((each) => each < number - 1)
     if (old.length > 0) void this.#store.objects.remove(old.map(nameOf)).catch(() => {}) // [cleaning-stops-no-upload]
     return true
   }
 
-  /** Writes for as long as `mayWrite` agrees with what was seen last. False if it does not. */
+  /** Tries to `write` while `mayWrite` accepts the lease in `seen`. Resolves with false once `mayWrite` refuses. */
   async writeIf(mayWrite: () => boolean, ...what: Parameters<Lease['write']>): Promise<boolean> {
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       if (!mayWrite()) return false
@@ -143,7 +143,7 @@ export class Lease {
     for await (const page of pagesIn(this.#store.objects, 'leases/')) {
       const names = page.flatMap(({ name }) => /^leases\/(9\d{11})$/.exec(name)?.slice(1) ?? [])
       for (const name of names) numbers.push(FIRST_NAME - Number(name))
-      // A directory lists in any order, so its highest number may come last.
+      // Stop early only if the list is sorted. A directory lists in any order, so its highest number may come last.
       if (numbers.length >= ENOUGH_LISTED && numbers.every((each, n) => n === 0 || each < numbers[n - 1]!))
         break
     }
@@ -159,9 +159,9 @@ export class Lease {
 }
 
 export interface Waiting {
-  /** How long to wait for a holder that renews its lease. For one that does not, the wait lasts until the lease expires. */
+  /** How long to wait for a holder that renews its lease. If it does not renew, the wait lasts until the lease expires. */
   readonly patienceMs?: number
-  /** Called twice a second during the wait, which it ends by throwing. */
+  /** Called twice a second during the wait. It can end the wait by throwing. */
   readonly onWait?: () => void
 }
 
@@ -173,19 +173,19 @@ const inUse = (address: string): MeshUnavailableError =>
 
 /** The lease in the hands of a founder. */
 export interface Claim {
-  /** The last mesh has stopped in order, so the newest moment is all that it has ever done. */
+  /** The last mesh has stopped in order, so the newest moment has all its changes. */
   readonly isComplete: boolean
-  /** The last step before the mesh exists [founder-holds-lease]. Rejects with MESH_UNAVAILABLE if the lease is lost. */
+  /** Renews the lease just before the mesh exists [founder-holds-lease]. Rejects with MESH_UNAVAILABLE if the lease is lost. */
   confirm(): Promise<void>
 }
 
-/** Holds the lease for the peer `self` while it founds a mesh, whose archiver then renews it. Gives it back if that fails. */
+/** Holds the lease for the peer `self` while `found` runs, and frees it if `found` fails. Later the new archiver renews it. */
 export async function asFounder<Result>(
   init: Waiting & { objects: ObjectStore; key: Cipher | undefined; clock: Clock; self: string },
   found: (claim: Claim) => Promise<Result>,
 ): Promise<Result> {
   const { objects, key, clock, self } = init
-  await new Timelines(objects, key).all() // [one-key-per-address]
+  await new Timelines(objects, key).all() // Fail for a wrong key before the lease is written with it [one-key-per-address].
   const lease = new Lease(objects, key, clock)
   await lease.acquire(self, init)
   let { isComplete } = lease.seen!
@@ -202,7 +202,7 @@ export async function asFounder<Result>(
     for (await ended.wait(RENEW_MS); !isOver; await ended.wait(RENEW_MS)) renew().catch(() => {})
   }
   const confirm = async (): Promise<void> => {
-    isComplete = false // From now on, the new mesh may answer calls.
+    isComplete = false // From now on, the new mesh may answer calls that the archive lacks.
     if (!(await renew())) throw inUse(objects.address)
   }
   void keepRenewing()
@@ -210,7 +210,7 @@ export async function asFounder<Result>(
     return await found({ isComplete, confirm })
   } catch (error) {
     isOver = true
-    await renew(true).catch(() => {}) // Otherwise it expires.
+    await renew(true).catch(() => {}) // If the lease cannot be freed, it expires.
     throw error
   } finally {
     isOver = true

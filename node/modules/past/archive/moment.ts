@@ -5,7 +5,7 @@
 // - [moment-has-sealed-ends] A recovery is the one command whose issuer has not seen the stamps of its causes. If the lost
 //   host's clock was ahead, the command is stamped before the last blocks of the journal that it seals. Between the two there
 //   is no consistent cut, so the moment before the recovery is taken instead.
-// - [moment-names-lacks] A moment is either whole, or names each type of which it may lack a record. It passes a journal that is
+// - [moment-names-lacks] A moment is either whole, or names each type of which it may lack a record. It skips a journal that is
 //   out of reach, because the other actors need their backup most when a peer is lost.
 
 import { stampOf } from '../../../../checkpoint/records/records.ts'
@@ -26,19 +26,19 @@ export interface Moment {
   readonly stamp: number
   /** Wall-clock milliseconds. */
   readonly at: number
-  /** No shard has an owner, so its segments have all its records. It has only the journals that they need, all sealed. */
+  /** The registry at `stamp`, with all owners removed and all journals sealed. So a shard's segments have all its records. */
   readonly registry: RegistryTable
-  /** Empty if it is whole [moment-names-lacks]. */
+  /** The types of which records may be missing. Empty if the moment is whole [moment-names-lacks]. */
   readonly lacks: readonly Lack[]
 }
 
-/** A journal of which a moment may need more than `length` blocks. `wholeUpTo`: the stamp of a moment that does not, or 0. */
+/** A journal of which only `length` blocks can be read. `wholeUpTo`: the stamp of a moment for which they are enough, or 0. */
 export interface Short {
   readonly length: number
   readonly wholeUpTo: number
 }
 
-/** [moment-names-lacks]. `since`: the stamp of the oldest moment that can be restored. */
+/** The types with records in the `short` journals [moment-names-lacks]. `since`: the stamp of the oldest restorable moment. */
 export function lacksIn(
   registry: RegistryState,
   short: ReadonlyMap<LogKey, Short>,
@@ -56,17 +56,17 @@ export function lacksIn(
 
 /** A place that has the logs of the past: the mesh itself, an archive, or a backup file. */
 export interface Past {
-  /** Newest first. It may leave out those that began after the stamp. */
+  /** The registry's logs, newest first. Terms that began after `stamp` may be left out. */
   terms(stamp: number): Iterable<Term>
-  /** How many of the journal's committed blocks have that stamp or an earlier one. */
+  /** How many of the journal's committed blocks have a stamp up to `stamp`. */
   lengthAt(journal: JournalEntry, stamp: number): Promise<number>
-  /** Undefined if it has all of those blocks. */
+  /** Undefined if all the blocks that `lengthAt` counts can be read. */
   shortAt(journal: JournalEntry, stamp: number): Promise<Short | undefined>
-  /** The stamp of its oldest moment, if it knows that. */
+  /** The stamp of the oldest moment in this place, if that is known. */
   readonly since?: number
 }
 
-/** A log that the moment needs is not there. The message is a clause that says which. */
+/** A log that the moment needs is not there. The message is a clause that names the log. */
 export class MomentGone extends Error {
   override name = 'MomentGone'
 }
@@ -77,7 +77,7 @@ export const lengthOf = ({ status }: JournalEntry): number => (status.kind === '
 export const endedWithLoss = ({ status }: JournalEntry): boolean =>
   status.kind === 'sealed' && status.loss !== undefined
 
-/** The moment at that stamp, or shortly before it. The past must be final up to there. Rejects with MomentGone. */
+/** The moment at the stamp `wanted`, or shortly before it. `wanted` must not be beyond a watermark. Rejects with MomentGone. */
 export async function momentAt(past: Past, wanted: number): Promise<Moment> {
   for (let stamp = wanted; ; ) {
     const registry = await registryAt(past, stamp)
@@ -116,7 +116,7 @@ async function registryAt(past: Past, stamp: number): Promise<RegistryTable> {
     if (replay.begunAt > stamp) gone = undefined
     else if (replay.table && (replay.isOver || (replay.length >= term.length && !gone))) return replay.table
     else if (gone || replay.table) throw new MomentGone(`the registry's log ${(gone ?? term).mark} is gone`)
-    else gone = term // It does not matter if an older log reaches beyond the stamp.
+    else gone = term // Harmless if the log of an older term reaches beyond `stamp`.
   }
   throw new MomentGone('the registry of that time is gone, or the mesh did not exist yet')
 }
@@ -153,11 +153,12 @@ export function pastOfMesh(parts: PastParts, { terms, lengths, lacking }: MeshWa
     return undefined
   }
 
-  /** How many of the first `end` blocks have that stamp or an earlier one. */
+  /** How many of the journal's first `end` blocks have a stamp up to `stamp`. A binary search. */
   async function lengthBelow(end: number, journal: JournalEntry, stamp: number): Promise<number> {
     const last = end === 0 ? 0 : await stampIn(journal.key, end - 1)
-    mesh.stamps.witness(last ?? 0) // So that the present is beyond it [moment-has-sealed-ends].
-    // Whoever needs the blocks of an ended journal finds out that they are gone.
+    // Advance this peer's clock, so that the next search for the present finds a cut beyond this block [moment-has-sealed-ends].
+    mesh.stamps.witness(last ?? 0)
+    // If the blocks of an ended journal are gone, only a reader that needs them should fail.
     if (last === undefined ? journal.status.kind !== 'open' : last <= stamp) return end
     let [low, high, isKnown] = [0, end - 1, last !== undefined]
     while (low < high) {

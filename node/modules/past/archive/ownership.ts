@@ -26,7 +26,7 @@ export interface OwnershipInit extends Pick<PastParts, 'mesh' | 'clock' | 'close
   isArchiverWell(): boolean
   /** Whether a later timeline follows the one that this peer writes. Undefined if it writes none. */
   hasLaterTimeline(): boolean | undefined
-  /** This mesh has got the lease, which it did not have before. */
+  /** Called when this mesh has got the lease, which it did not have before. */
   gained(): void
 }
 
@@ -34,9 +34,9 @@ export class Ownership {
   readonly #init: OwnershipInit
   readonly #ended: Signal
   #lease: Lease | undefined
-  /** What this peer has found last. `foreign`: another mesh has the lease, and this one has never had it. */
+  /** The result of this peer's last renewal. `foreign`: another mesh has the lease, and this mesh has never had it. */
   #standing: 'unknown' | 'owner' | 'foreign' | 'superseded' | 'released' = 'unknown'
-  #last: Promise<unknown> = Promise.resolve()
+  #queue: Promise<unknown> = Promise.resolve()
   #isRunning = false
   #isRecording = false
 
@@ -45,12 +45,12 @@ export class Ownership {
     this.#ended = new Signal(init.clock)
   }
 
-  /** To be called when the registry has changed, and after each round. */
+  /** Stops or allows writes, and records that in the registry. Call it when the registry has changed, and after each round. */
   follow(): void {
     const { mesh, objects, isArchiver, hasLaterTimeline } = this.#init
     const { isSuperseded = false, peers } = mesh.registry ?? {}
     const isFound = this.#standing === 'superseded' || hasLaterTimeline() === true
-    // Without any archive, a mesh is nobody's rival.
+    // The registry's flag counts only while some peer has an archive: without one, this mesh competes with no other.
     const hasArchive = isSuperseded && peers!.values().some(({ canArchive }) => canArchive)
     mesh.quota.supersede(isFound || hasArchive) // [superseded-mesh-takes-no-writes]
     if (objects && mesh.admitted && !this.#isRunning) void outside(() => this.#run())
@@ -69,9 +69,9 @@ export class Ownership {
 
   /** Renews the lease, or finds out why not. Resolves with whether this mesh has it. Rejects like `Timelines.all`. */
   renew(): Promise<boolean> {
-    return this.#inTurn(async (lease, meshId) => {
+    return this.#serially(async (lease, meshId) => {
       const before = this.#standing
-      // A rescued copy has the same ID, so a lease that is renewed from here would never pass to it.
+      // The later timeline may be that of a rescued copy, which has the same mesh ID. Renewing here would keep the lease from it.
       if (before === 'released' || this.#init.hasLaterTimeline()) return false
       const isRenewed = await lease.writeIf(() => this.#isOwn(lease.seen?.holder), meshId)
       this.#standing = isRenewed ? 'owner' : await this.#contend(lease, meshId)
@@ -81,14 +81,14 @@ export class Ownership {
     })
   }
 
-  /** Takes the lease because a person says so. Rejects with MESH_UNAVAILABLE if its holder lives. */
+  /** Takes the lease for `mesh archive take-over`. Rejects with MESH_UNAVAILABLE if its holder keeps renewing it. */
   acquire(): Promise<void> {
-    return this.#inTurn((lease, meshId) => lease.acquire(meshId))
+    return this.#serially((lease, meshId) => lease.acquire(meshId))
   }
 
-  /** Gives the lease back for good. The archive must have every change of the mesh, and no further one may follow. */
+  /** Gives the lease back for good. The archive must have every change of the mesh, and no further change may follow. */
   release(): Promise<void> {
-    return this.#inTurn(async (lease, meshId) => {
+    return this.#serially(async (lease, meshId) => {
       this.#standing = 'released'
       await lease.look()
       await lease.writeIf(() => this.#isOwn(lease.seen?.holder), meshId, { isFree: true, isComplete: true })
@@ -97,11 +97,11 @@ export class Ownership {
 
   async #contend(lease: Lease, meshId: string): Promise<'owner' | 'foreign' | 'superseded'> {
     const { mesh, objects, key, isArchiver } = this.#init
-    // The lease comes first: a holder begins its timeline before it gives the lease back.
+    // Read the lease first. Otherwise this peer could find it free, and miss the timeline that its holder has just begun.
     await lease.look()
     const all = await new Timelines(objects!, key()).all() // [one-key-per-address]
     const { seen } = lease
-    // Objects that cannot be read show no successor. But a damaged timeline may be that of the holder of a sound lease.
+    // A damaged timeline proves no successor, so it is ignored. But if the lease is readable, the timeline may be its holder's.
     const last = seen ? all.at(-1) : lastKnownOf(all)
     const mayBegin = all.length === 0 || (seen === undefined && mayFollow(all, mesh.registry?.succeeds))
     const isNext = last?.meshId === meshId || (mayBegin && isArchiver()) // [newest-timeline-regains-lease]
@@ -113,37 +113,37 @@ export class Ownership {
     return wasOwner ? 'superseded' : 'foreign' // [only-a-successor-supersedes]
   }
 
-  /** A founder holds the lease under its own ID. */
+  /** The IDs of this mesh's peers count too, because a founder holds the lease under its peer ID. */
   #isOwn(holder: string | undefined): boolean {
     const { pointer, self, registry } = this.#init.mesh
     return [pointer!.meshId, self, ...(registry?.peers.keys() ?? [])].some((id) => holderOf(id) === holder)
   }
 
-  #inTurn<Result>(work: (lease: Lease, meshId: string) => Promise<Result>): Promise<Result> {
+  #serially<Result>(work: (lease: Lease, meshId: string) => Promise<Result>): Promise<Result> {
     const { mesh, objects, key, clock } = this.#init
-    const done = this.#last.then(() => {
+    const done = this.#queue.then(() => {
       const cipher = key()
       this.#lease ??= new Lease(objects!, cipher, clock)
       return work(this.#lease, mesh.pointer!.meshId)
     })
-    this.#last = done.catch(() => {})
+    this.#queue = done.catch(() => {})
     return done
   }
 
-  /** Apart from the rounds, of which one can take an hour. */
+  /** Renews the lease in a loop of its own, because one round of uploads can take an hour. */
   async #run(): Promise<void> {
     const { mesh, closed, isArchiver, isArchiverWell } = this.#init
     this.#isRunning = true
     for (await this.#ended.wait(RENEW_MS); !closed(); await this.#ended.wait(RENEW_MS)) {
       const standsIn = !isArchiverWell() && !mesh.registry?.isSuperseded
-      // The rounds report a store that fails.
+      // Ignore a failure: the archiver's rounds report a store that fails.
       if (isArchiver() || standsIn || this.#standing === 'superseded')
         await this.#renewInTime().catch(() => {})
       if (closed()) return
     }
   }
 
-  /** A request that hangs is given up only when the lease has expired. So a second renewal passes a slow one. */
+  /** A hanging request times out only after the lease has expired. So a slow renewal is overtaken by a second one. */
   async #renewInTime(): Promise<void> {
     const { mesh, objects, key, clock, closed } = this.#init
     const renewal = this.renew()

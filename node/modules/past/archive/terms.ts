@@ -18,12 +18,12 @@ import type { PastParts } from '../parts.ts'
 
 const CATCH_UP_MS = 3000
 
-/** Blocks in their order, some at a time. They end early if the rest is gone. */
+/** Blocks in their order, some at a time. The iteration ends early if the rest is gone. */
 export type Blocks = AsyncIterable<readonly Uint8Array[]>
 
 /** The committed part of one log of the registry. */
 export interface Term {
-  /** The beginning of its key, which is all that a lineage has. */
+  /** The beginning of the log's key. A lineage stores no more of it. */
   readonly mark: LogKey
   readonly length: number
   blocks(from: number): Blocks
@@ -57,7 +57,7 @@ const asUnavailable = (cause: unknown): Promise<never> =>
 
 /** All terms of the mesh, as this peer knew them when the object was made. */
 export class Terms {
-  /** That of the newest term, which is the number of its ancestors. */
+  /** The depth of the newest term, which is the number of its ancestors. */
   readonly depth: number
   readonly generation: number
   readonly #sources: Sources
@@ -81,7 +81,7 @@ export class Terms {
     }
   }
 
-  /** Undefined beyond the newest one. */
+  /** The term with `depth` ancestors. Undefined beyond the newest term. */
   at(depth: number): Term | undefined {
     if (depth >= this.depth) return depth === this.depth ? this.#newest : undefined
     const [mark, length] = this.#ancestors[depth] as readonly [LogKey, number]
@@ -101,9 +101,9 @@ export async function presentTerms(sources: Sources): Promise<Terms> {
 
 /** What a block has done to journals. */
 interface Replayed {
-  /** As they were before. */
+  /** The journals that the block has retired, with their last entries. */
   readonly retired: readonly JournalEntry[]
-  /** It has ended one with an accepted loss. */
+  /** The block has sealed a journal with an accepted loss. */
   readonly hasLoss: boolean
 }
 const NOTHING: Replayed = { retired: [], hasLoss: false }
@@ -116,7 +116,7 @@ export class RegistryReplay {
   begunAt = 0
   /** The number of blocks that were added. */
   length = 0
-  /** It has met a command, or a snapshot, beyond its stamp. */
+  /** The replay has met a command or a snapshot beyond its stamp, so `table` is final. */
   isOver = false
   readonly #upTo: number
   /** The parts of the snapshot are kept until the last one has come. */
@@ -127,7 +127,7 @@ export class RegistryReplay {
     this.#upTo = upTo
   }
 
-  /** The blocks may come from an archive without a key [bound-before-unpacking]. */
+  /** Limits what it decodes, because anybody can forge the blocks of an archive without a key [bound-before-unpacking]. */
   #decode(bytes: Uint8Array): unknown {
     if ((this.table ? new Allowance() : this.#forSnapshot).spend(bytes)) return decode(bytes)
     throw new BadObject('logs/', `has a block of the registry that ${TOO_LARGE}`)

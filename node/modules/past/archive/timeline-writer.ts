@@ -4,8 +4,8 @@
 //     uploads what the catalog lacks                       A from block 880 on, with its inventory; B up to block 35; the commands
 //     writes a manifest                                    "any stamp up to the watermark can be restored"
 //
-// A round after an outage of hours is the same, only longer, and finds the retired logs among the retained ones. So does the
-// first round of another peer, because all that has to be known is in the catalog.
+// A round after an outage of hours is the same, only longer, and finds the retired logs among the retained logs. The first round
+// of a new archiver is no different either, because the catalog has all that a writer needs to know.
 //
 // - [span-needs-all-logs] A span of restorable moments grows only after each log is uploaded that the registry has had
 //   since. If one is gone, the span ends, and the next one begins where that log is not needed any more.
@@ -67,13 +67,13 @@ import { endedWithLoss, lacksIn, type Short } from './moment.ts'
 import { type Blocks, blocksOf, presentTerms, RegistryReplay, type Term, type Terms } from './terms.ts'
 import { liveReplicasOf, type MeshWatermark } from './watermark.ts'
 
-/** Enough for the journals of a usual mesh, and to fill a link with a long round trip. Each holds a chunk in memory. */
+/** Enough for the journals of a usual mesh, and to fill a link with a long round trip. Each upload holds a chunk in memory. */
 const UPLOADS_AT_ONCE = 4
-/** A long round commits after this much, so that a restart does not repeat it all. */
+/** A long round writes a manifest after this many bytes, so that a restart does not repeat the whole upload. */
 const COMMIT_BYTES = 64 * 1024 * 1024
-/** While it writes, it makes sure this often that nobody has emptied or exchanged the store, or begun a later timeline. */
+/** How often an active writer checks that nobody has emptied or exchanged the store, or begun a later timeline. */
 const CHECK_MS = 60_000
-/** Logs expire in batches. */
+/** The longest time between two runs of `#expire`, which removes expired logs in batches. */
 const EXPIRY_MS = 10 * 60_000
 
 const NOT_RETAINED = 'logs were retired before they could be uploaded, and no host had retained them'
@@ -101,20 +101,20 @@ interface Wanted extends Pick<ArchivedLog, 'key' | 'class' | 'ordinal' | 'begunA
   readonly length: number
   readonly hasEnded: boolean
   blocks(from: number, to: number): Blocks
-  /** The stamp from which the mesh did without it. */
+  /** The stamp at which the registry retired the journal. Later moments do not need it. */
   readonly unneededAt?: number | undefined
-  /** As the registry has it, or had it last. */
+  /** The journal's entry in the registry, or its last entry if it is retired. Undefined for a log of the registry. */
   readonly journal?: JournalEntry
 }
 
 export interface TimelineWriterInit extends PastParts {
   readonly timelines: Timelines
-  /** For an archive whose manifests do not say. */
+  /** The retention to use if no manifest states one. */
   readonly retentionMs: number | undefined
-  /** The number of a timeline in which an earlier writer has met a bad object. */
+  /** The number of a timeline in which an earlier writer has met a `BadObject`. */
   readonly damaged: number | undefined
-  /** A long round has made progress. Throws if this peer is not the archiver any more. */
-  readonly goOn: () => void
+  /** Called for each piece that is uploaded. Throws `Overtaken` if this peer is not the archiver any more. */
+  readonly onProgress: () => void
   /** Resolves with whether this mesh has the lease of the archive. */
   readonly renewLease: () => Promise<boolean>
 }
@@ -122,36 +122,36 @@ export interface TimelineWriterInit extends PastParts {
 export class TimelineWriter {
   readonly timeline: Timeline
   readonly catalog: Catalog
-  /** Those of the last round that has ended. At rest, they grow without a manifest. */
+  /** The spans as of the last complete round. While the mesh is idle, they grow without a new manifest. */
   restorable: readonly Span[]
-  /** The number of a timeline that another mesh has begun since. What this writer adds is only for a person to salvage. */
+  /** The number of a timeline that another mesh has begun since. If set, only a person can salvage what this writer adds. */
   readonly later: number | undefined
-  /** As the next manifest will say [retention-belongs-to-archive]. */
+  /** The retention for the next manifest [retention-belongs-to-archive]. */
   retentionMs: number
-  /** Why the last cleaning has left something. */
+  /** Why the last `#clean` could not remove everything. */
   uncleaned: string | undefined
-  /** What the newest of those moments lacks. */
+  /** The types whose changes the newest restorable moment may lack. */
   lacks: readonly Lack[] = []
   readonly #init: TimelineWriterInit
   readonly #boot: BootId
-  /** As the next manifest will say. */
+  /** The spans for the next manifest. */
   #spans: readonly Span[]
   #position: Position
   #replay = new RegistryReplay()
   #depth: number
-  /** No moment before the next complete snapshot, or the end of the replay, can be restored. */
-  #breakUpTo: 'snapshot' | 'end' | undefined
+  /** Set if the registry's past has a gap: the next span begins at the next complete snapshot, or where the replay ends. */
+  #gapUpTo: 'snapshot' | 'end' | undefined
   #mayHaveStrays = false
-  /** The logs that the replay has passed since the position. */
-  readonly #passed = new Map<LogKey, Wanted>()
+  /** The retired journals and the terms that the replay has met since `#position`. They must be uploaded before it advances. */
+  readonly #replayedLogs = new Map<LogKey, Wanted>()
   /** Uploaded, but in no manifest yet. */
-  readonly #changed = new Map<LogKey, ArchivedLog>()
+  readonly #uncommitted = new Map<LogKey, ArchivedLog>()
   readonly #uploads = new Map<LogKey, LogUpload>()
-  /** Logs whose objects are damaged, and which are uploaded again if the mesh still uses them. */
-  readonly #spoiled = new Set<LogKey>()
-  /** The next manifest replaces all earlier ones, some of which may be damaged. */
+  /** Logs whose objects are damaged. They are uploaded again if the mesh still uses them. */
+  readonly #damagedLogs = new Set<LogKey>()
+  /** The next manifest repeats the whole catalog, because earlier manifests may be damaged. */
   #isRepairing = false
-  /** What the last round has wanted. */
+  /** The logs of the last round, for `progress`. */
   #wanted: readonly Wanted[] = []
   #uncommittedBytes = 0
   #committing: Promise<unknown> = Promise.resolve()
@@ -162,8 +162,8 @@ export class TimelineWriter {
   #firstNeeded: number | undefined
   /** Logs whose objects are gone, and which the next manifest drops. */
   readonly #removed = new Set<LogKey>()
-  /** The timelines at this address, as far as they are not known to be removed. */
-  #all: readonly Timeline[]
+  /** The timelines at this address, except those that this writer has removed. */
+  #timelines: readonly Timeline[]
 
   /** Rejects with ForeignArchive [own-timeline-only], Overtaken, OtherFormat, BadObject or StoreUnavailable. */
   static async open(given: TimelineWriterInit): Promise<TimelineWriter> {
@@ -173,7 +173,8 @@ export class TimelineWriter {
     const init = { ...given, retentionMs: (await retentionIn(timelines, all)) ?? given.retentionMs }
     const last = lastKnownOf(all)
     const begin = async (): Promise<TimelineWriter> => {
-      if (!(await init.renewLease())) throw new ForeignArchive('another mesh') // [own-timeline-only]
+      // Only the holder of the lease may begin a timeline [own-timeline-only].
+      if (!(await init.renewLease())) throw new ForeignArchive('another mesh')
       const begun = await timelines.begin(all, { meshId, at: Math.round(clock.wall()) })
       if (begun === undefined) throw new Overtaken()
       return new TimelineWriter(
@@ -188,11 +189,12 @@ export class TimelineWriter {
     const own = all.filter((each) => each.meshId === meshId)
     for (const timeline of own.toReversed()) {
       const catalog = await Catalog.read(timelines.storeOf(timeline))
-      const terms = await presentTerms(init) // Only now, because the former archiver may have written a moment ago.
+      // Read after the catalog, or the former archiver's last manifest could be ahead of `terms` and look like another history.
+      const terms = await presentTerms(init)
       const position = catalog.summary?.position
       const isUnreadable = catalog.summary === undefined && catalog.problems.length > 0
       const isDamaged = isUnreadable || all.at(-1)!.damage !== undefined || timeline.number === init.damaged
-      // [damage-ends-timeline]
+      // A damaged timeline is never continued, but followed by a new one [damage-ends-timeline].
       if (continues(terms, position))
         return isDamaged && timeline === last
           ? begin()
@@ -211,7 +213,7 @@ export class TimelineWriter {
   ) {
     this.#init = init
     this.#boot = init.mesh.boot
-    this.#all = all
+    this.#timelines = all
     this.timeline = timeline
     this.later = all.find(({ number }) => number > timeline.number)?.number
     this.catalog = catalog
@@ -221,7 +223,7 @@ export class TimelineWriter {
     this.retentionMs = init.retentionMs ?? retentionMsOf(RETENTION_DAYS)
     this.#position = position ?? positionOf(terms)
     this.#depth = this.#position.depth
-    if (position === undefined) this.#breakUpTo = 'end'
+    if (position === undefined) this.#gapUpTo = 'end'
     init.mesh.stamps.witness((newestCut(spans)?.stamp ?? 0) + 1)
   }
 
@@ -235,20 +237,20 @@ export class TimelineWriter {
     return done / Math.max(1, all)
   }
 
-  /** Has those logs uploaded again, and the next manifest repeat the whole catalog. */
+  /** Makes the next round upload `logs` again, and write a manifest that repeats the whole catalog. */
   repair(logs: readonly LogKey[]): void {
-    for (const key of logs) this.#spoiled.add(key)
+    for (const key of logs) this.#damagedLogs.add(key)
     this.catalog.beginAnew()
     this.#isRepairing = true
     this.#checkedAt = Number.NEGATIVE_INFINITY
   }
 
   /**
-   * One round, up to a watermark that was taken after {@link open}. With `mayPass`, it passes the journals that it cannot read,
-   * and resolves with whether there were any. After ForeignArchive or Overtaken, the writer is of no more use. After other
-   * errors, it goes on where it was.
+   * One round, up to a watermark that was taken after {@link open}. With `maySkip`, it skips the journals that it cannot read,
+   * and resolves with whether it has skipped any. After ForeignArchive or Overtaken, this writer must be dropped. After other
+   * errors, the next round continues where this one has stopped.
    */
-  async advance(watermark: MeshWatermark, mayPass: boolean): Promise<boolean> {
+  async advance(watermark: MeshWatermark, maySkip: boolean): Promise<boolean> {
     const { stamp, lengths, terms, unanswered } = watermark
     if (terms.generation !== this.#position.generation) throw new Overtaken()
     this.#checkBoot()
@@ -257,18 +259,19 @@ export class TimelineWriter {
     const journals = [...table.journals.values()].map((journal) =>
       this.#wantedOf(journal, lengths.get(journal.key)),
     )
-    const wanted = [...this.#passed.values(), ...journals]
+    const wanted = [...this.#replayedLogs.values(), ...journals]
     this.#wanted = wanted
-    if (this.catalog.summary === undefined) await this.#commit() // [position-follows-uploads]
+    // Store the position first, or a successor would not know from where to replay the registry [position-follows-uploads].
+    if (this.catalog.summary === undefined) await this.#commit()
     const due = wanted.filter((log) => this.#isDue(log))
     await this.#checkStore(due.length > 0 || this.#isRepairing)
     const unread = new Set<LogKey>()
     await inParallel(due, UPLOADS_AT_ONCE, async (log) => {
       const { key, journal, unneededAt } = log
-      const isPassable = mayPass && journal !== undefined && unneededAt === undefined
-      if (isPassable && liveReplicasOf(this.#init.mesh, journal).length === 0) return void unread.add(key)
+      const isSkippable = maySkip && journal !== undefined && unneededAt === undefined
+      if (isSkippable && liveReplicasOf(this.#init.mesh, journal).length === 0) return void unread.add(key)
       await this.#upload(log, unanswered.has(key)).catch((error: unknown) =>
-        isPassable && error instanceof SegmentUnreachable ? unread.add(key) : Promise.reject(error),
+        isSkippable && error instanceof SegmentUnreachable ? unread.add(key) : Promise.reject(error),
       )
     })
     for (const log of wanted) this.#markWhole(log, watermark)
@@ -276,20 +279,20 @@ export class TimelineWriter {
     if (this.#mayHaveStrays) await this.#adoptStrays()
     const inUse = new Set([terms.at(terms.depth)!.mark, ...table.journals.keys()])
     this.#retireAllBut(inUse)
-    this.#passed.clear()
-    this.#spoiled.clear()
+    this.#replayedLogs.clear()
+    this.#damagedLogs.clear()
     this.#position = positionOf(terms) // [position-follows-uploads]
     const newest = this.#extendSpan(stamp, terms)
     const committed = this.catalog.summary!
     const [before, cut] = [newestCut(committed.spans), newestCut(this.#spans)]
-    // A peer with a slow clock stamps a command below the cut, so the stamps do not show all changes.
+    // Compare the cut's place in the registry's log too: a peer with a slow clock may stamp a new command below the cut.
     const isBehind =
       (before?.stamp ?? -1) < Math.min(newest, cut?.stamp ?? -1) ||
       before?.ordinal !== cut?.ordinal ||
       before?.blocks !== cut?.blocks
     const isNewSpan = committed.spans.at(-1)?.to === undefined && this.#spans.at(-1)?.to !== undefined
     const hasChanged =
-      this.#changed.size + this.#removed.size > 0 || committed.retentionMs !== this.retentionMs
+      this.#uncommitted.size + this.#removed.size > 0 || committed.retentionMs !== this.retentionMs
     if (hasChanged || isBehind || isNewSpan || this.catalog.isBaseWanted) await this.#commit()
     this.restorable = this.#spans
     const short = new Map<LogKey, Short>()
@@ -302,7 +305,10 @@ export class TimelineWriter {
     return unread.size > 0
   }
 
-  /** Sets or clears `wholeUpTo`, before the span grows [span-needs-all-logs]. */
+  /**
+   * Marks a journal whose upload is incomplete with `wholeUpTo`, or clears that mark. Precedes `#extendSpan`
+   * [span-needs-all-logs].
+   */
   #markWhole(
     { key, ordinal, length, hasEnded, journal, unneededAt }: Wanted,
     { stamp = 0, lacking }: MeshWatermark,
@@ -312,9 +318,9 @@ export class TimelineWriter {
     const cut = newestCut(this.#spans)?.stamp ?? 0
     const hasAll = entry.length >= length && (hasEnded || !lacking.has(key))
     if (entry.wholeUpTo === undefined) {
-      if (!hasAll && unneededAt === undefined) this.#changed.set(key, { ...entry, wholeUpTo: cut })
+      if (!hasAll && unneededAt === undefined) this.#uncommitted.set(key, { ...entry, wholeUpTo: cut })
     } else if (hasAll && (hasEnded ? !endedWithLoss(journal) : stamp >= cut))
-      this.#changed.set(key, { ...entry, wholeUpTo: undefined })
+      this.#uncommitted.set(key, { ...entry, wholeUpTo: undefined })
   }
 
   async #replayAll(terms: Terms): Promise<void> {
@@ -327,13 +333,16 @@ export class TimelineWriter {
           const { retired, hasLoss } = replay.add(block)
           if (replay.length <= known) continue
           for (const journal of retired)
-            this.#passed.set(journal.key, { ...this.#wantedOf(journal), unneededAt: replay.table!.stamp })
+            this.#replayedLogs.set(journal.key, {
+              ...this.#wantedOf(journal),
+              unneededAt: replay.table!.stamp,
+            })
           if (hasLoss) this.#beginSpan(replay.table!.stamp, LOSS_ACCEPTED) // [span-needs-all-logs]
         }
       const isNewest = this.#depth === terms.depth
-      if (replay.table) this.#passTerm(term, replay, isNewest)
+      if (replay.table) this.#addTerm(term, replay, isNewest)
       if (replay.length < term.length) {
-        this.#breakUpTo = 'snapshot'
+        this.#gapUpTo = 'snapshot'
         this.#mayHaveStrays = true
       }
       if (isNewest && !replay.table) throw new MeshUnavailableError('the mesh is changing its head')
@@ -343,23 +352,27 @@ export class TimelineWriter {
     }
   }
 
-  #passTerm(
-    { mark: key, blocks }: Term,
-    { table, begunAt, length }: RegistryReplay,
-    isNewest: boolean,
-  ): void {
-    if (this.#breakUpTo) this.#beginSpan(this.#breakUpTo === 'end' ? table!.stamp : begunAt)
-    this.#breakUpTo = undefined
-    const known = this.#entryOf(key) ?? this.#passed.get(key)
+  #addTerm({ mark: key, blocks }: Term, { table, begunAt, length }: RegistryReplay, isNewest: boolean): void {
+    if (this.#gapUpTo) this.#beginSpan(this.#gapUpTo === 'end' ? table!.stamp : begunAt)
+    this.#gapUpTo = undefined
+    const known = this.#entryOf(key) ?? this.#replayedLogs.get(key)
     const ordinals = (): number[] =>
-      [...this.catalog.logs.values(), ...this.#changed.values(), ...this.#passed.values()].flatMap((log) =>
-        log.class === 'registry' ? log.ordinal : [],
+      [...this.catalog.logs.values(), ...this.#uncommitted.values(), ...this.#replayedLogs.values()].flatMap(
+        (log) => (log.class === 'registry' ? log.ordinal : []),
       )
     const ordinal = known?.class === 'registry' ? known.ordinal : Math.max(0, ...ordinals()) + 1
-    this.#passed.set(key, { key, class: 'registry', ordinal, begunAt, length, hasEnded: !isNewest, blocks })
+    this.#replayedLogs.set(key, {
+      key,
+      class: 'registry',
+      ordinal,
+      begunAt,
+      length,
+      hasEnded: !isNewest,
+      blocks,
+    })
   }
 
-  /** From the mesh, or else from the archive. */
+  /** The blocks of a term from the mesh, and then from the archive if the mesh no longer has them all. */
   async *#blocksOfTerm(term: Term, from: number): Blocks {
     let next = from
     for await (const blocks of term.blocks(from)) {
@@ -374,8 +387,9 @@ export class TimelineWriter {
     const { key, ordinal, status } = journal
     const isOpen = status.kind === 'open'
     const mayBeShorter = isOpen || endedWithLoss(journal) || this.#entryOf(key)?.mayEndSooner
+    // The archive has more of this journal than the mesh has ever committed [timeline-follows-lineage].
     if (!mayBeShorter && (this.#entryOf(key)?.length ?? 0) > status.length)
-      throw new ForeignArchive(ANOTHER_HISTORY) // [timeline-follows-lineage]
+      throw new ForeignArchive(ANOTHER_HISTORY)
     return {
       key,
       class: 'journal',
@@ -388,51 +402,53 @@ export class TimelineWriter {
   }
 
   #entryOf(key: LogKey): ArchivedLog | undefined {
-    return this.#changed.get(key) ?? this.catalog.logs.get(key)
+    return this.#uncommitted.get(key) ?? this.catalog.logs.get(key)
   }
 
   #isDue({ key, length, hasEnded }: Wanted): boolean {
     const entry = this.#entryOf(key)
     if (entry === undefined) return length > 0
-    // A log that another archiver had just begun may have been taken for a stray.
+    // A log that is marked as retired may be in use: `#adoptStrays` can take another archiver's new log for a stray.
     return (
       entry.length < length ||
       (hasEnded && !entry.inventory) ||
-      this.#spoiled.has(key) ||
+      this.#damagedLogs.has(key) ||
       entry.retiredAt !== undefined
     )
   }
 
   async #upload(log: Wanted, isFromReplicas: boolean): Promise<void> {
     const { key, ordinal, begunAt, length, hasEnded } = log
-    const { mesh, goOn } = this.#init
+    const { mesh, onProgress } = this.#init
     const known = this.#entryOf(key)
     const isInUse = log.class === 'journal' ? log.unneededAt === undefined : !hasEnded
-    // An accepted loss can shorten a journal, and a rescue can make it longer again.
-    const isAnew =
+    // Start over if the archive has a finished log that is too short: an accepted loss cuts a journal, and a rescue may undo
+    // that.
+    const startsOver =
       !known ||
-      (isInUse && (this.#spoiled.has(key) || (known.inventory !== undefined && known.length < length)))
-    const entry = isAnew ? emptyLog(key) : known
+      (isInUse && (this.#damagedLogs.has(key) || (known.inventory !== undefined && known.length < length)))
+    const entry = startsOver ? emptyLog(key) : known
     const marks = {
       retiredAt: undefined,
-      // A journal that is uploaded again is of no use to earlier moments either, until that has ended.
-      wholeUpTo: known && isAnew && log.journal ? 0 : known?.wholeUpTo,
+      // While a journal is uploaded again from its start, even earlier moments lack its blocks.
+      wholeUpTo: known && startsOver && log.journal ? 0 : known?.wholeUpTo,
       mayEndSooner: isFromReplicas || known?.mayEndSooner,
     }
     const keep = (uploaded: LogEntry): void =>
-      void this.#changed.set(key, { ...uploaded, class: log.class, ordinal, begunAt, ...marks })
-    if (entry.inventory && entry.length < length) this.#lose(log)
+      void this.#uncommitted.set(key, { ...uploaded, class: log.class, ordinal, begunAt, ...marks })
+    if (entry.inventory && entry.length < length) this.#endSpanFor(log)
     if (entry.inventory) return keep(entry)
     const upload =
-      (!isAnew && this.#uploads.get(key)) || new LogUpload(this.catalog.store, entry, log.class === 'journal')
-    this.#uploads.delete(key) // It is of no use after a failure.
-    this.#spoiled.delete(key)
+      (!startsOver && this.#uploads.get(key)) ||
+      new LogUpload(this.catalog.store, entry, log.class === 'journal')
+    this.#uploads.delete(key) // Put back below, so that a failed upload is never continued.
+    this.#damagedLogs.delete(key)
     keep(entry)
     let unflushed = 0
     for await (const blocks of log.blocks(upload.length, length)) {
-      goOn()
+      onProgress()
       const bytes = blocks.reduce((sum, block) => sum + block.length, 0)
-      // Only old data can wait. New data comes at the pace of the calls, and its upload has to keep up with that.
+      // Throttle only the first upload of cold segments. New data comes at the pace of the calls, and its upload must keep up.
       if (log.journal?.coldSegment && newestCut(this.#spans) === undefined)
         await mesh.background.spend('backup', blocks.length, bytes)
       await upload.add(blocks)
@@ -443,16 +459,16 @@ export class TimelineWriter {
       keep(await upload.flush())
       if (this.#uncommittedBytes >= COMMIT_BYTES) await this.#commit()
     }
-    if (upload.length < length) this.#lose(log)
+    if (upload.length < length) this.#endSpanFor(log)
     keep(await upload.flush())
     if (hasEnded) keep(await upload.finish(log.blocks))
     else this.#uploads.set(key, upload)
   }
 
-  /** [span-needs-all-logs] */
-  #lose({ key, unneededAt }: Wanted): void {
-    // The next replay finds out when.
-    if (unneededAt === undefined && !this.#passed.has(key))
+  /** Part of the log is gone, so the next span begins where no moment needs that log [span-needs-all-logs]. */
+  #endSpanFor({ key, unneededAt }: Wanted): void {
+    // The stamp of the retirement is not known yet. The next round's replay finds it.
+    if (unneededAt === undefined && !this.#replayedLogs.has(key))
       throw new MeshUnavailableError(`journal ${key.slice(0, 8)} was retired meanwhile`)
     this.#beginSpan(unneededAt ?? this.#replay.table!.stamp)
   }
@@ -464,24 +480,27 @@ export class TimelineWriter {
     this.#spans = [...ended, { from: Math.max(from, pending, after), ...(ended.length > 0 && { gap }) }]
   }
 
-  /** [strays-expire]. They are not removed at once, because only a manifest shows that this peer is still the archiver. */
+  /**
+   * Lists the logs that no manifest has [strays-expire]. Removing them must wait for a manifest, which proves that this peer is
+   * still the archiver.
+   */
   async #adoptStrays(): Promise<void> {
     for (const key of await logsIn(this.catalog.store))
-      if (!this.#entryOf(key)) this.#changed.set(key, { ...emptyLog(key), class: 'journal', ordinal: 0 })
+      if (!this.#entryOf(key)) this.#uncommitted.set(key, { ...emptyLog(key), class: 'journal', ordinal: 0 })
     this.#mayHaveStrays = false
   }
 
   #retireAllBut(inUse: ReadonlySet<LogKey>): void {
-    // Beyond each watermark so far, so no cut up to those can need the log.
+    // This stamp is beyond each watermark so far, so `retiredAt` lets no log expire that an existing cut needs.
     const retiredAt = this.#init.mesh.stamps.read()
-    for (const log of [...this.catalog.logs.values(), ...this.#changed.values()]) {
+    for (const log of [...this.catalog.logs.values(), ...this.#uncommitted.values()]) {
       if (log.retiredAt !== undefined || inUse.has(log.key)) continue
-      this.#changed.set(log.key, { ...this.#entryOf(log.key)!, retiredAt })
+      this.#uncommitted.set(log.key, { ...this.#entryOf(log.key)!, retiredAt })
       this.#uploads.delete(log.key)
     }
   }
 
-  /** Returns the highest stamp in the archive. */
+  /** Extends the last span up to `stamp`, if that is a consistent cut. Returns the highest stamp in the archive. */
   #extendSpan(stamp: number | undefined, terms: Terms): number {
     const table = this.#replay.table!
     let [newest, sealed] = [table.stamp, 0]
@@ -514,14 +533,18 @@ export class TimelineWriter {
         position: this.#position,
         retentionMs,
       }
-      const [changed, isBase, [formerBase]] = [[...this.#changed.values()], catalog.isBaseDue, catalog.chain]
+      const [changed, isBase, [formerBase]] = [
+        [...this.#uncommitted.values()],
+        catalog.isBaseDue,
+        catalog.chain,
+      ]
       this.#uncommittedBytes = 0
       this.#checkBoot()
       if (!(await catalog.commit(summary, changed, removed))) throw new Overtaken()
-      for (const log of changed) if (this.#changed.get(log.key) === log) this.#changed.delete(log.key)
+      for (const log of changed) if (this.#uncommitted.get(log.key) === log) this.#uncommitted.delete(log.key)
       for (const key of removed) this.#removed.delete(key)
       if (!isBase) return
-      // The former base stays, in case the new one gets damaged.
+      // Keep the manifests from the former base on, in case the new base gets damaged.
       this.#firstNeeded = formerBase ?? (this.#isRepairing ? catalog.newest : this.#firstNeeded)
       this.#expiredAt = Number.NEGATIVE_INFINITY
       this.#isRepairing = false
@@ -535,7 +558,10 @@ export class TimelineWriter {
     if (this.#init.mesh.boot !== this.#boot) throw new Overtaken() // [writer-ends-with-boot]
   }
 
-  /** Otherwise it would go on building on what a person or a rule of the bucket has deleted, and report that all is well. */
+  /**
+   * Throws `Overtaken` if the store has changed under this writer. Without the check, it would build on objects that a person or
+   * a rule of the bucket has deleted, and report that all is well.
+   */
   async #checkStore(isWriting: boolean): Promise<void> {
     const { clock, timelines } = this.#init
     const isDue = isWriting && clock.now() - this.#checkedAt >= CHECK_MS
@@ -568,7 +594,7 @@ export class TimelineWriter {
       this.#spans = spansFrom(this.#spans, horizon)
       await this.#commit() // [horizon-before-removal]
     }
-    const old = this.#all.filter(
+    const old = this.#timelines.filter(
       ({ number, at }) => number <= this.timeline.number && at <= now - retentionMs,
     )
     const removeLog = (key: LogKey) => async () => {
@@ -577,7 +603,7 @@ export class TimelineWriter {
     }
     const removeTimeline = (former: Timeline) => async () => {
       await timelines.remove(former)
-      this.#all = this.#all.filter((each) => each !== former)
+      this.#timelines = this.#timelines.filter((each) => each !== former)
     }
     const first = this.#firstNeeded
     const removeManifests = async () => {
@@ -588,7 +614,7 @@ export class TimelineWriter {
     void this.#clean([removeManifests, ...expired.map(removeLog), ...old.slice(0, -1).map(removeTimeline)])
   }
 
-  /** [cleaning-stops-no-upload]. Never rejects. The next expiry repeats what has failed. */
+  /** Runs in the background [cleaning-stops-no-upload], and never rejects. The next `#expire` repeats what has failed. */
   async #clean(removals: readonly (() => Promise<void>)[]): Promise<void> {
     this.#isCleaning = true
     const failures = await inParallel(removals, UPLOADS_AT_ONCE, (remove) =>
@@ -599,7 +625,7 @@ export class TimelineWriter {
   }
 }
 
-/** That of the newest timeline with a manifest that can be read [retention-belongs-to-archive]. */
+/** The retention of the newest timeline that has a readable manifest [retention-belongs-to-archive]. */
 async function retentionIn(timelines: Timelines, all: readonly Timeline[]): Promise<number | undefined> {
   for (const timeline of all.toReversed()) {
     const summary = await newestSummaryIn(timelines.storeOf(timeline))
@@ -621,7 +647,7 @@ function positionOf(terms: Terms): Position {
   return { mark, depth, generation, blocks }
 }
 
-/** [timeline-follows-lineage] */
+/** Whether the registry's past contains `position`, so that this mesh may continue the timeline [timeline-follows-lineage]. */
 function continues(terms: Terms, position: Position | undefined): boolean {
   if (position === undefined) return true
   if (position.generation !== terms.generation) return false

@@ -18,7 +18,7 @@ const OBJECTS_AT_ONCE = 8
 
 export interface VerifyOptions {
   readonly onProgress?: ((progress: Progress) => void) | undefined
-  /** A running mesh knows its newest manifest. Nothing else shows that the last ones were deleted. */
+  /** Given by a running mesh, with its newest manifest. Without them, the deletion of the last manifests would go unnoticed. */
   readonly timeline?: number | undefined
   readonly manifest?: number | undefined
 }
@@ -63,7 +63,7 @@ class Verification {
   async timeline(store: PartStore, timeline: Timeline | undefined): Promise<VerifiedTimeline> {
     const catalog = await Catalog.read(store)
     const { summary } = catalog
-    // An archive has shown by its markers that the key is right.
+    // Only for a backup file. The markers of an archive have shown already that the key is right.
     if (timeline === undefined && catalog.problems[0]?.mismatch === 'needs') throw catalog.problems[0]
     const known = timeline?.number === this.#options.timeline ? this.#options.manifest : 0
     const manifests = await catalog.verifyManifests(Math.max(known ?? 0, timeline ? 0 : 1))
@@ -93,7 +93,7 @@ class Verification {
           )
           return undefined
         })
-    // The mesh may have let logs expire meanwhile.
+    // Read the catalog again: a log that the mesh has let expire meanwhile is no problem.
     if (this.spoiled.size > 0) this.#forgetExpired(await Catalog.read(store), logs)
     return {
       ...reach,
@@ -120,7 +120,7 @@ class Verification {
     }
   }
 
-  /** Undefined if the work has met a bad object. */
+  /** Notes a `BadObject` from `work` as a problem, and then resolves with undefined. */
   noting<Result>(work: Promise<Result>, log?: LogKey): Promise<Result | undefined> {
     return work.catch((error: unknown) => {
       if (!(error instanceof BadObject)) throw error

@@ -2,11 +2,9 @@
 //
 // - [writer-reports-length] The stamp counts only if the boot of each open journal has answered. A peer that has just
 //   restarted knows nothing of its former journals, and would have them pass for empty.
-// - [ask-before-catch-up] The hosts are asked first, and the registry is read after that. The other way round, a journal could be opened in between and stay unknown, although
-//   an answering host has already built on it.
-// - [replicas-stand-in] A recovery can wait for days, so a caller that has waited for a while passes a silent writer, and asks
-//   the replicas of its journals. Any majority of them has each acknowledged block, and acknowledges further ones only beyond the
-//   stamp, which the request has brought. A journal without such a majority is lacking [moment-names-lacks].
+// - [replicas-stand-in] A recovery can wait for days, so a caller that has waited for a while skips a silent writer, and asks the
+//   replicas of its journals. Any majority of them has each acknowledged block, and acknowledges further blocks only beyond the
+//   stamp, which the request has brought. A journal without such a majority is `lacking` [moment-names-lacks].
 
 import { anything, count, list, object, text, tuple } from '../../../../checkpoint/shapes.ts'
 import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../../../../mesh/ids.ts'
@@ -21,9 +19,9 @@ import { Backoff, sleep } from '../../../ports/timing.ts'
 import type { PastParts } from '../parts.ts'
 import { presentTerms, type Terms } from './terms.ts'
 
-/** A host answers from memory. One that takes longer is about to be recovered. */
+/** A host answers from memory. A host that takes longer than this is about to be recovered. */
 const ANSWER_MS = 1500
-/** By then a block is acknowledged, or its journal is rolled or recovered. */
+/** Within this time, a block is acknowledged, or its journal is rolled or recovered. */
 export const ACKNOWLEDGED_MS = 10_000
 
 const WATERMARK = requestType(
@@ -40,17 +38,17 @@ const WATERMARK = requestType(
 const COPY_LENGTH = requestType('copyLength', text<LogKey>(), count)
 
 export interface MeshWatermark {
-  /** Undefined if a boot that writes has not answered, and was not passed. */
+  /** Undefined if the writer of an open journal has not answered, and was not skipped. */
   readonly stamp: number | undefined
-  /** The name of its peer. */
+  /** The name of that silent writer's peer. */
   readonly awaited: string | undefined
   /** The acknowledged lengths of open journals. For those in `unanswered`: what a majority of the replicas has. */
   readonly lengths: ReadonlyMap<LogKey, number>
-  /** The open journals whose silent writers were passed. */
+  /** The open journals whose silent writers were skipped. */
   readonly unanswered: ReadonlySet<LogKey>
   /** The open journals that may have blocks up to the stamp beyond their lengths. */
   readonly lacking: ReadonlySet<LogKey>
-  /** They have every command up to the stamp on which anything depends. */
+  /** The registry's logs. They have every command up to `stamp` on which a block or another command depends. */
   readonly terms: Terms
 }
 
@@ -65,14 +63,14 @@ export function serveWatermarks({ mesh, hosting, store }: PastParts): void {
   })
 }
 
-/** A request to any other peer would only wait for its time-out. */
+/** A request to a peer that is not live would only wait for its time-out. */
 const isLive = (mesh: MeshHandle, peer: PeerId): boolean =>
   peer === mesh.self || live(mesh).some((each) => each.peer === peer)
 
 export const liveReplicasOf = (mesh: MeshHandle, { replicas }: JournalEntry): readonly PeerId[] =>
   replicas.flatMap(({ peer }) => (isLive(mesh, peer) ? peer : []))
 
-/** The lengths of the copies that answer, the longest first. */
+/** The lengths of the journal at the replicas that answer, the longest first. */
 export async function copiesOf(mesh: MeshHandle, journal: JournalEntry): Promise<readonly number[]> {
   const ask = (peer: PeerId) => mesh.ask(peer, COPY_LENGTH, journal.key, ANSWER_MS)
   return (await answersTo(liveReplicasOf(mesh, journal).map(ask))).sort((a, b) => b - a)
@@ -81,14 +79,14 @@ export async function copiesOf(mesh: MeshHandle, journal: JournalEntry): Promise
 const answersTo = async <Answer>(requests: readonly Promise<Answer>[]): Promise<Answer[]> =>
   (await Promise.allSettled(requests)).flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []))
 
-/** `mayPass`: see [replicas-stand-in]. Rejects with MESH_UNAVAILABLE if the registry has no quorum. */
-export async function takeWatermark(parts: PastParts, mayPass = false): Promise<MeshWatermark> {
+/** `maySkip`: ask the replicas instead of a silent writer [replicas-stand-in]. Rejects with MESH_UNAVAILABLE without a quorum. */
+export async function takeWatermark(parts: PastParts, maySkip = false): Promise<MeshWatermark> {
   const { mesh } = parts
   const open = () => mesh.registry?.journals.recent().filter(({ status }) => status.kind === 'open') ?? []
   const own = mesh.stamps.pass()
   const answers = await answersTo(
     [...new Set(open().map(({ boot }) => peerOfBoot(boot)))]
-      .filter((peer) => !mayPass || isLive(mesh, peer))
+      .filter((peer) => !maySkip || isLive(mesh, peer))
       .map((peer) => mesh.ask(peer, WATERMARK, null, ANSWER_MS)),
   )
   const lengths = new Map(answers.flatMap((answer) => answer.lengths))
@@ -102,8 +100,9 @@ export async function takeWatermark(parts: PastParts, mayPass = false): Promise<
     lengths.set(journal.key, atMajority ?? 0)
     unanswered.add(journal.key)
   }
-  if (mayPass) await Promise.all(open().filter(isSilent).map(askReplicas))
-  const terms = await presentTerms(parts) // [ask-before-catch-up]
+  if (maySkip) await Promise.all(open().filter(isSilent).map(askReplicas))
+  // Read the registry after the answers. Otherwise a host could open a journal in between, and this watermark would miss it.
+  const terms = await presentTerms(parts)
   const silent = open().find(isSilent)?.boot
   return {
     stamp: silent ? undefined : Math.min(own, ...answers.map(({ stamp }) => stamp)),
@@ -115,15 +114,18 @@ export async function takeWatermark(parts: PastParts, mayPass = false): Promise<
   }
 }
 
-/** Waits for the blocks up to that stamp that are still on their way. Rejects with MESH_UNAVAILABLE. */
+/**
+ * Waits until the watermark has reached `stamp`, that is, until all earlier blocks are acknowledged. Rejects with
+ * MESH_UNAVAILABLE.
+ */
 export async function watermarkBeyond(
   parts: PastParts,
   stamp: number,
-  mayPass: boolean,
+  maySkip: boolean,
 ): Promise<MeshWatermark> {
   const until = parts.clock.now() + ACKNOWLEDGED_MS
   for (const backoff = new Backoff(2, 200); ; await sleep(parts.clock, backoff.next())) {
-    const watermark = await takeWatermark(parts, mayPass)
+    const watermark = await takeWatermark(parts, maySkip)
     if (watermark.stamp !== undefined && watermark.stamp >= stamp) return watermark
     if (parts.clock.now() < until && !parts.closed()) continue
     throw new MeshUnavailableError(

@@ -24,13 +24,13 @@ import { type ActorEntry, entryIn } from '../../../kernel/type/actor-entry.ts'
 import { ArchiveReader, readSource } from '../archive/archive-reader.ts'
 import { lengthOf } from '../archive/moment.ts'
 
-/** The decoded headers of small records take some times as much memory. */
+/** In memory, a partition takes several times this size if its records are small, because of their decoded headers. */
 const PARTITION_BYTES = 16 * 1024 * 1024
-/** Enough for 256 GiB. Without a key, a forger chooses the size that a backup claims. */
+/** Enough for 256 GiB. The limit is needed because a forged backup without a key can claim any size. */
 const MOST_PARTITIONS = 16 * 1024
-/** What each partition collects before it is written: 4 MiB for each GiB of the backup. */
+/** What each partition collects before it is written. In all, that is 4 MiB of memory for each GiB of the backup. */
 const CHUNK_BYTES = 64 * 1024
-/** No part of an archive has this label. */
+/** The label for encrypting chunks. No part of an archive has it, so a chunk cannot pass for such a part. */
 const CHUNK_LABEL = 'partition'
 
 export interface PlacedBlock {
@@ -53,15 +53,15 @@ export async function momentIn(objects: ObjectStore, key: Cipher | undefined) {
 }
 
 /**
- * The newest state in the blocks with records of the actor, which are in the order of the backup. Undefined if it has none,
- * or has ended. Rejects if it cannot be read.
+ * The actor's newest state in `blocks`, which must be in the order of the backup. Undefined if the actor has no state there, or
+ * was deleted. Rejects if the state cannot be read.
  */
 export async function newestIn(...actor: Parameters<typeof lastIn>): Promise<PastActor | undefined> {
   const last = await lastIn(...actor)
   return isTombstone(last) ? undefined : last
 }
 
-/** The same, but it may be a tombstone, which has the calls of its actor. */
+/** Like {@link newestIn}, but also returns a tombstone, which still knows the calls that its actor has executed. */
 export async function lastIn(
   blocks: readonly PlacedBlock[],
   actor: ActorKey,
@@ -95,9 +95,9 @@ export async function lastIn(
 export interface ActorsWanted extends Replayer {
   readonly isWanted: (type: string) => boolean
   readonly onHead?: (registry: RegistryState, at: number) => void
-  /** Is awaited after each piece of work. */
+  /** Awaited after each piece of work, so that the caller can throttle the reading. */
   readonly spend: (records: number, bytes: number) => unknown
-  /** Where the partitions wait. Default: beside the backup. */
+  /** The directory for the temporary file of the partitions. Default: that of the backup. */
   readonly directory?: string
   readonly partitionBytes?: number
 }
@@ -168,7 +168,7 @@ class Partitions {
   readonly #all: readonly Partition[]
   #size = 0
 
-  /** The file loses its name at once, so that nothing is left of it however the process ends. */
+  /** The file is unlinked at once, so that nothing is left of it however the process ends. */
   static async open(directory: string, count: number, key: Cipher | undefined): Promise<Partitions> {
     const path = join(directory, `partitions-${randomBytes(4).toString('hex')}`)
     const file = await open(path, 'wx+', 0o600)

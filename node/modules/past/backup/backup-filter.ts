@@ -69,7 +69,7 @@ export class BackupFilter {
 
   /** The first pass. */
   survey(placed: PlacedBlock): void {
-    // The records with the tallies may be left out.
+    // Count the actors in this pass, because the second pass may drop the records with the tallies.
     for (const { actor, incarnation, epoch, sequence, kind, tags } of countActors(this.#table, placed)) {
       if (kind === 'delta') continue
       this.#incarnations.set(actor, Math.max(incarnation, this.#incarnations.get(actor) ?? 0))
@@ -91,7 +91,7 @@ export class BackupFilter {
     return encodeBlock(parts, entries[0]!.at)
   }
 
-  /** [backup-omits-deleted] */
+  /** Whether the record stays in the backup [backup-omits-deleted]. */
   #isKept(entry: BlockEntry): boolean {
     const first = this.#firsts.get(entry.actor)
     if (entry.incarnation !== this.#incarnations.get(entry.actor)) return false

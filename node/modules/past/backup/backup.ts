@@ -7,6 +7,7 @@ import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import { PartStore } from '../../../../checkpoint/archive/parts.ts'
 import { emptyLog, LogUpload } from '../../../../checkpoint/archive/stored-log.ts'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
+import { anything, flag, object, text } from '../../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { snapshotBlocks } from '../../../../mesh/registry/blocks.ts'
 import { livingIn } from '../../../../mesh/registry/shard-table.ts'
@@ -15,13 +16,15 @@ import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
 import type { BackupOptions, BackupOutcome } from '../../../api/node.ts'
 import { checkNames } from '../../../api/option-names.ts'
 import type { RestoreActorsOptions, RestoredActors } from '../../../api/restoring.ts'
+import { requestType } from '../../../driver/mesh-handle.ts'
 import { checkHost } from '../../../driver/rights.ts'
 import { isCounted } from '../../../kernel/type/reserved.ts'
 import { keyIn } from '../archive/archive-key.ts'
+import { hostsAndKeepers } from '../archive/archiver.ts'
 import { lengthOf, type Moment } from '../archive/moment.ts'
 import { type Blocks, blocksOf } from '../archive/terms.ts'
+import type { PastParts } from '../parts.ts'
 import { BackupFilter } from './backup-filter.ts'
-import { JournalLease, serveJournalLeases } from './journal-lease.ts'
 import { patiently, presentMoment, serveFlushes } from './present.ts'
 import { type RestoringParts, restoreActors } from './restore-actors.ts'
 
@@ -49,13 +52,13 @@ export class Backups {
     return this.withMoment((moment, lease) => this.#write(file, key, moment, lease))
   }
 
-  /** Has `use` read the present moment. No journal is retired meanwhile, as long as `use` renews the lease. */
+  /** Gives the present moment to `use`. No journal is retired meanwhile, as long as `use` renews the lease. */
   async withMoment<Result>(use: (moment: Moment, lease: JournalLease) => Promise<Result>): Promise<Result> {
     const lease = new JournalLease(this.#init)
     try {
-      const moment = await patiently(this.#init, PATIENCE_MS, async (mayPass) => {
+      const moment = await patiently(this.#init, PATIENCE_MS, async (maySkip) => {
         await lease.renew()
-        return presentMoment(this.#init, mayPass)
+        return presentMoment(this.#init, maySkip)
       })
       return await use(moment, lease)
     } finally {
@@ -121,7 +124,7 @@ export class Backups {
   }
 }
 
-/** Resolves with the size of the file in bytes. */
+/** Writes `moment` as a backup file. Resolves with the size of the file in bytes. */
 export function writeMoment(
   file: string,
   { stamp, registry: table, lacks }: Moment,
@@ -136,7 +139,7 @@ export function writeMoment(
       for await (const blocks of blocksIn(journal)) await upload.add(blocks)
       logs.push({ ...(await upload.finish()), class: 'journal', ordinal: journal.ordinal })
     }
-    // The registry is a log with nothing but a snapshot.
+    // The file stores the registry as a log with nothing but a snapshot.
     const { meshId, clockSteps } = table
     const upload = new LogUpload(store, emptyLog(meshId), false)
     await upload.add(snapshotBlocks(table, { encode, decode }))
@@ -149,4 +152,57 @@ export function writeMoment(
       logs,
     )
   })
+}
+
+const LEASE_MS = 30_000
+/** A peer that takes longer to answer is about to be recovered, so it is not worth waiting for. */
+const ANSWER_MS = 1500
+
+const KEEP_JOURNALS = requestType(
+  'keepJournals',
+  object<{ by: string; isOver: boolean }>({ by: text(), isOver: flag }),
+  anything,
+)
+
+function serveJournalLeases({ mesh }: PastParts): void {
+  mesh.answer(KEEP_JOURNALS, ({ by, isOver }) => {
+    mesh.keepJournals(by, isOver ? 0 : LEASE_MS)
+    return true
+  })
+}
+
+/**
+ * Keeps the head from retiring journals while a backup copies them. The lease expires, in case the peer that copies is lost. Its
+ * methods never reject: a backup that has lost its lease reads the retained logs, or fails.
+ */
+class JournalLease {
+  readonly #parts: PastParts
+  readonly #id: string
+  #renewedAt = Number.NEGATIVE_INFINITY
+
+  constructor(parts: PastParts) {
+    this.#parts = parts
+    this.#id = `${parts.mesh.boot} ${parts.mesh.stamps.pass()}`
+  }
+
+  /** Takes the lease, or renews it if a third of its time has passed. */
+  async renew(): Promise<void> {
+    const now = this.#parts.clock.now()
+    if (now - this.#renewedAt < LEASE_MS / 3) return
+    this.#renewedAt = now
+    await this.#tell(false)
+  }
+
+  end(): void {
+    void this.#tell(true)
+  }
+
+  /** Tells all peers that may become head. */
+  #tell(isOver: boolean): Promise<unknown> {
+    const { mesh } = this.#parts
+    const peers = mesh.registry ? hostsAndKeepers(mesh.registry) : []
+    return Promise.allSettled(
+      peers.map(({ peer }) => mesh.ask(peer, KEEP_JOURNALS, { by: this.#id, isOver }, ANSWER_MS)),
+    )
+  }
 }

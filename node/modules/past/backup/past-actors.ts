@@ -4,7 +4,8 @@
 // - [missing-log-is-no-absence] An actor is absent only if every journal of its shard was read. A journal that is nowhere
 //   fails the whole read, and so does a moment that lacks changes of the type.
 // - [prepared-follows-primary] A moment may be in the middle of a commit. A prepared change counts if the primary has the
-//   decision at the same moment. It cannot have dropped that yet, because it waits until all participants have applied it.
+//   decision at the same moment. The primary cannot have dropped the decision yet, because it keeps that until all participants
+//   have applied it.
 
 import { inParallel } from '../../../../checkpoint/archive/in-parallel.ts'
 import type { NameBlocks, NameSpan, StoredLog } from '../../../../checkpoint/archive/stored-log.ts'
@@ -25,14 +26,14 @@ import { lastIn, type PastActor, type PlacedBlock } from './backed-up-actors.ts'
 
 /** Journals that are read at once, to hide the latency of a bucket. */
 const AT_ONCE = 8
-/** What one read fetches: frames of a stored log, or else blocks. A few megabytes. */
+/** How many frames of a stored log one read fetches, or how many blocks of a live journal. That is a few megabytes. */
 const READ_UNITS = 32
 
 export type Copy = Pick<JournalCopy, 'names' | 'read'> & Partial<Pick<StoredLog, 'frames'>>
-/** A copy with all blocks of the moment. Rejects if there is none [missing-log-is-no-absence]. */
+/** Finds a copy of the journal with all blocks of the moment. Rejects if there is none [missing-log-is-no-absence]. */
 export type FindCopy = (journal: JournalEntry) => Promise<Copy>
 
-/** A journal of a moment. It may be retired while it is read, so a copy that fails is looked for once more. */
+/** A journal of a moment. It may be retired while it is read, so after a failure `#use` looks for another copy, once. */
 class PastJournal {
   readonly #entry: JournalEntry
   readonly #find: FindCopy
@@ -43,7 +44,7 @@ class PastJournal {
     this.#find = find
   }
 
-  /** Returns a function that gets the next names, and none at the end. */
+  /** Returns a function that fetches the next page of names in `span`. An empty page is the end. */
   pages(span: NameSpan): () => Promise<NameBlocks[]> {
     let { from } = span
     let open: { readonly of: Copy; readonly pages: AsyncIterator<readonly NameBlocks[]> } | undefined
@@ -60,7 +61,7 @@ class PastJournal {
     return () => this.#use(next)
   }
 
-  /** Gives `take` each of those blocks, which must be ascending. */
+  /** Calls `take` for each of the blocks. `blockNumbers` must be ascending. */
   async read(
     blockNumbers: readonly number[],
     take: (blockNumber: number, block: Uint8Array) => unknown,
@@ -103,7 +104,7 @@ export async function* namesIn(
     await inParallel(empty, AT_ONCE, async (cursor) => Object.assign(cursor, { rows: await cursor.next() }))
     cursors = cursors.filter(({ rows }) => rows.length > 0)
     if (cursors.length === 0) return
-    // No journal has further names up to this one.
+    // Up to the name `known`, the pages of all journals are complete, so those names can be merged.
     const known = cursors.map(({ rows }) => rows.at(-1)![0]).reduce((a, b) => (a < b ? a : b))
     const found = new Map<ActorKey, Map<PastJournal, readonly number[]>>()
     for (const { journal, rows } of cursors)
@@ -115,16 +116,16 @@ export async function* namesIn(
 
 const spanOf = (actor: ActorKey): NameSpan => ({ from: actor, to: `${actor}\0` })
 
-/** Undefined: the name has no records. An error: they cannot be replayed. */
+/** Undefined if the name has no records, and an error if its records cannot be replayed. */
 export type Found = PastActor | Error | undefined
 
 /** One actor, while its blocks are read. */
 interface Reading {
   readonly actor: ActorKey
   readonly shard: ShardEntry
-  /** The oldest first. `depth`: the number of segments from the newest one to that of the block. */
+  /** The blocks still to fetch, oldest first. `depth` counts the segments from the newest (1) to that of the block. */
   readonly unread: { readonly log: LogKey; readonly blockNumber: number; readonly depth: number }[]
-  /** They have only the records of this actor. */
+  /** The blocks fetched so far, reduced to the records of this actor. */
   readonly blocks: Map<string, PlacedBlock>
   depth: number
   found: Found
@@ -132,7 +133,7 @@ interface Reading {
 
 export class PastActors {
   readonly moment: Moment
-  /** Of all records that were read. */
+  /** The size of all records that were read. */
   bytes = 0
   readonly #parts: PastParts
   readonly #find: FindCopy
@@ -160,7 +161,7 @@ export class PastActors {
     return Array.from(keys, (key) => this.#journal(key))
   }
 
-  /** Those actors, with the outcomes of their transactions. Rejects if a journal cannot be read. */
+  /** Reads the actors, and applies their prepared changes that were committed. Rejects if a journal cannot be read. */
   async read(named: readonly Named[]): Promise<ReadonlyMap<ActorKey, Found>> {
     const found = await this.#replay(named)
     const inDoubt = [...found].flatMap(([actor, its]) =>
@@ -177,7 +178,7 @@ export class PastActors {
     return found
   }
 
-  /** Finds the blocks of any actors. */
+  /** Finds the blocks of `actors`, which may be of any types. */
   async locate(actors: readonly ActorKey[]): Promise<readonly Named[]> {
     const locate = async (actor: ActorKey): Promise<readonly Named[]> => {
       const { value } = await namesIn(this.journalsOf(typeOfActor(actor), actor), spanOf(actor)).next()
@@ -220,7 +221,7 @@ export class PastActors {
     return { actor, shard: { ...shard, segments }, unread, blocks: new Map(), depth: 0, found: undefined }
   }
 
-  /** Gets so many more blocks for each actor. */
+  /** Fetches the newest `some` unread blocks of each actor. */
   async #fetch(readings: readonly Reading[], some: number): Promise<void> {
     const wanted = readings.flatMap((reading) => {
       const next = reading.unread.splice(-some)
@@ -243,7 +244,7 @@ export class PastActors {
     })
   }
 
-  /** False if that needs older blocks. Only when all are read does a broken chain mean a loss, or an error. */
+  /** False if the replay needs older blocks. A broken chain means a loss or an error only when all blocks are read. */
   async #isReplayed(reading: Reading): Promise<boolean> {
     const { actor, shard, unread, depth } = reading
     const isAll = unread.length === 0

@@ -13,7 +13,7 @@ import type { PastParts } from '../parts.ts'
 import { type Copy, PastActors } from './past-actors.ts'
 import { momentOnDisks, patiently, presentMoment } from './present.ts'
 
-/** The clock of whoever names a time may be ahead by this much. */
+/** The clock of the person who names a time may be this far ahead of the mesh's. */
 const AHEAD_MS = 10_000
 /** A journal ends, or a host is recovered, within this time. */
 const PATIENCE_MS = 30_000
@@ -26,7 +26,7 @@ export interface Past extends Pick<PastActors, 'bytes' | 'journalsOf' | 'locate'
 export class PastSources {
   readonly #parts: PastParts
   readonly #openArchive: (at?: number) => Promise<ArchiveReader | undefined>
-  /** By time, because a mesh that was rescued has several timelines. */
+  /** The opened archives by wanted time. Each time may need another timeline, because a rescue begins a new one. */
   readonly #archives = new Map<number | undefined, Promise<ArchiveReader | undefined>>()
 
   constructor(parts: PastParts, openArchive: (at?: number) => Promise<ArchiveReader | undefined>) {
@@ -34,10 +34,10 @@ export class PastSources {
     this.#openArchive = openArchive
   }
 
-  /** A moment with every call of the type that was answered so far. All that this peer requests afterwards is beyond it. */
+  /** A moment with every call of `type` that was answered so far. All that this peer requests later is beyond that moment. */
   async present(type: string): Promise<PastActors> {
-    const moment = await patiently(this.#parts, PATIENCE_MS, (mayPass) =>
-      presentMoment(this.#parts, mayPass, type),
+    const moment = await patiently(this.#parts, PATIENCE_MS, (maySkip) =>
+      presentMoment(this.#parts, maySkip, type),
     )
     return new PastActors(this.#parts, moment, (journal) => this.#find(journal))
   }
@@ -47,8 +47,8 @@ export class PastSources {
     if (time > present.at + AHEAD_MS)
       throw new BadInputError(`${iso(time)} is in the future: the time of the mesh is ${iso(present.at)}`)
     const stamp = Math.min(present.stamp, stampAt(present.registry.clockSteps, Math.floor(time)))
-    const onDisks = async (mayPass: boolean): Promise<Moment> => {
-      const moment = await momentOnDisks(this.#parts, stamp, mayPass)
+    const onDisks = async (maySkip: boolean): Promise<Moment> => {
+      const moment = await momentOnDisks(this.#parts, stamp, maySkip)
       if (!moment.lacks.some((lack) => lack.type === type)) return moment
       throw new MomentGone(`the disks have lost changes of ${type} from that time`)
     }
@@ -59,7 +59,7 @@ export class PastSources {
       if (oldest <= time && time <= newest) return wholeMomentIn(archive!, time)
       throw error instanceof MomentGone ? await this.#gone(error.message, time) : error
     })
-    // All actors would count as created since.
+    // Otherwise all actors would count as created since, and `deleteCreated` would delete them.
     if (moment.registry.stamp === 0) throw new BadInputError(`the mesh did not exist yet at ${iso(time)}`)
     return new PastActors(this.#parts, moment, (journal) => this.#find(journal, time))
   }
@@ -115,7 +115,7 @@ export class PastSources {
         : `the archive reaches from ${iso(oldest)} to ${iso(newest!)}`,
     ]
     const choose = 'Choose another time, or a backup as the source'
-    // Only a person knows whether their mesh had the same actors.
+    // Only advise it: a person must judge whether a former mesh at this address had the same actors.
     const former =
       (archive?.timeline?.number ?? 0) > 1
         ? `. For the timelines of former meshes, give ${archive!.catalog.store.objects.address} as the source (--source)`
@@ -124,7 +124,7 @@ export class PastSources {
   }
 }
 
-/** Refuses a time in a gap, because the moment before that may be much older than anybody wants. */
+/** Refuses a time in a gap of the archive, because the last moment before the gap may be much older than anybody wants. */
 export async function wholeMomentIn(reader: ArchiveReader, time: number | undefined): Promise<Moment> {
   const { gap, ...moment } = await reader.moment(time)
   if (gap === undefined) return moment

@@ -20,7 +20,7 @@ import type { PastParts } from '../parts.ts'
 
 const FLUSH_MS = 3000
 
-/** Is answered when all changes so far are durable: those of one type, or of all. */
+/** A host answers when all its changes so far are durable: those of `type`, or of all types. */
 const FLUSH = requestType(
   'flush',
   object<{ type?: string | undefined }>({ type: optional(text()) }),
@@ -30,7 +30,8 @@ const FLUSH = requestType(
 export function serveFlushes({ mesh, hosting }: PastParts): void {
   mesh.answer(FLUSH, async ({ type }) => {
     const { host } = hosting()
-    // A backup has the dead letters from their last snapshot on, which may still have those of a deleted actor [backup-omits-deleted].
+    // A backup keeps the dead letters from their last snapshot on. Write a new snapshot, because the last one may still have the
+    // letters of a deleted actor [backup-omits-deleted].
     const letters = type === undefined ? host.awake(DEAD_LETTERS) : undefined
     if (letters?.isLeaving === false) letters.live?.log.writeSnapshot().catch(() => {})
     await host.written(type)
@@ -39,34 +40,34 @@ export function serveFlushes({ mesh, hosting }: PastParts): void {
 }
 
 /**
- * With `type`, only the calls of that type are certain to be in the moment. All that this peer requests afterwards is
- * beyond the moment. `mayPass`: see [replicas-stand-in]. Only a moment of all types may then have lacks. Rejects with
- * MESH_UNAVAILABLE, which is worth another try.
+ * With `type`, only the calls of that type are certain to be in the moment. All that this peer requests afterwards is beyond the
+ * moment. With `maySkip`, silent writers are skipped [replicas-stand-in], and a moment without `type` may have `lacks`. Rejects
+ * with MESH_UNAVAILABLE, which is worth another try.
  */
-export async function presentMoment(parts: PastParts, mayPass: boolean, type?: string): Promise<Moment> {
+export async function presentMoment(parts: PastParts, maySkip: boolean, type?: string): Promise<Moment> {
   const { mesh } = parts
   await mesh.catchUp()
-  // A writer that is passed cannot store its deferred changes. They are lost with it, as in any crash.
-  const { unanswered = [], lacking = [] } = mayPass ? await takeWatermark(parts, true) : {}
-  const passed = [...unanswered, ...lacking].flatMap((key) => mesh.registry!.journals.get(key)?.boot ?? [])
+  // A writer that is skipped cannot store its deferred changes. They are lost with it, as in any crash.
+  const { unanswered = [], lacking = [] } = maySkip ? await takeWatermark(parts, true) : {}
+  const skipped = [...unanswered, ...lacking].flatMap((key) => mesh.registry!.journals.get(key)?.boot ?? [])
   const flush = (peer: PeerId) =>
     mesh.ask(peer, FLUSH, { type }, FLUSH_MS).catch((cause: unknown) => {
-      if (passed.some((boot) => peerOfBoot(boot) === peer)) return
+      if (skipped.some((boot) => peerOfBoot(boot) === peer)) return
       throw new MeshUnavailableError(
         `the last changes at ${knownNames(mesh)(peer)} may not be stored (${reasonOf(cause)}). Try again when "mesh status" has no warnings`,
         { cause },
       )
     })
   await Promise.all(ownersIn(mesh.registry!, type).map(flush)) // [present-has-answered-calls]
-  await takeWatermark(parts, mayPass) // The answers bring the stamps of all writers.
+  await takeWatermark(parts, maySkip) // Only for its answers, which advance this peer's clock beyond the stamps of all writers.
   const stamp = mesh.stamps.pass()
-  const moment = await momentOnDisks(parts, stamp, mayPass).catch((cause: unknown) => {
+  const moment = await momentOnDisks(parts, stamp, maySkip).catch((cause: unknown) => {
     throw cause instanceof MomentGone
       ? new MeshUnavailableError(`${cause.message}. Try again`, { cause })
       : cause
   })
   if (moment.stamp < stamp) throw new MeshUnavailableError('a host was recovered just now. Try again')
-  const lacks = moment.lacks.filter((each) => (type === undefined ? !mayPass : each.type === type))
+  const lacks = moment.lacks.filter((each) => (type === undefined ? !maySkip : each.type === type))
   if (lacks.length === 0) return moment
   throw new MeshUnavailableError(
     `the mesh lacks ${lacksText(lacks)}. Try again when "mesh status" has no warnings`,
@@ -74,28 +75,28 @@ export async function presentMoment(parts: PastParts, mayPass: boolean, type?: s
 }
 
 /** The moment at that stamp, or shortly before it, from the logs that the peers use or retain. Rejects with MESH_UNAVAILABLE or MomentGone. */
-export async function momentOnDisks(parts: PastParts, stamp: number, mayPass: boolean): Promise<Moment> {
-  return momentAt(pastOfMesh(parts, await watermarkBeyond(parts, stamp, mayPass)), stamp)
+export async function momentOnDisks(parts: PastParts, stamp: number, maySkip: boolean): Promise<Moment> {
+  return momentAt(pastOfMesh(parts, await watermarkBeyond(parts, stamp, maySkip)), stamp)
 }
 
-/** Repeats `find` while the mesh is unavailable, as it is until a lost host is recovered. If that lasts, `find` may pass it. */
+/** Repeats `find` while the mesh is unavailable, as during a recovery. After `ACKNOWLEDGED_MS`, `find` may skip the lost host. */
 export async function patiently<Found>(
   { clock, checkOpen }: PastParts,
   patienceMs: number,
-  find: (mayPass: boolean) => Promise<Found>,
+  find: (maySkip: boolean) => Promise<Found>,
 ): Promise<Found> {
-  const [passAt, until] = [clock.now() + ACKNOWLEDGED_MS, clock.now() + patienceMs]
+  const [skipAt, until] = [clock.now() + ACKNOWLEDGED_MS, clock.now() + patienceMs]
   for (const pause = new Backoff(50, 1000); ; await sleep(clock, pause.next())) {
     checkOpen()
     try {
-      return await find(clock.now() >= passAt)
+      return await find(clock.now() >= skipAt)
     } catch (error) {
       if (!(error instanceof MeshUnavailableError) || clock.now() >= until) throw error
     }
   }
 }
 
-/** Not the writers of open journals, because a change can be deferred while its host is between two journals. */
+/** The peers that own shards. The writers of open journals would not do: a host between two journals can defer changes. */
 function ownersIn({ shards, boots }: RegistryState, type: string | undefined): readonly PeerId[] {
   const owners = new Set<PeerId>()
   for (const { key, owner } of shards.values())

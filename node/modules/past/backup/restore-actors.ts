@@ -1,18 +1,20 @@
-// Takes a range of actors back to a time, while the mesh runs. It compares two moments, that one and the present, and gives
-// each actor that differs its earlier state as a new record (activation/admin-calls.ts). So the present is a moment to go
-// back to, and a restore that was cut short is simply made again.
+// Takes a range of actors back to a time, while the mesh runs. It compares the moment of that time with the present, and gives
+// each actor that differs its earlier state as a new record, by the system call `RESTORE`. So a restore can be undone by another
+// one, and a restore that was cut short is simply made again.
 //
 // Ada has sent Bob five coins, and the moment is between the two records:
 //
 //     Ada    "-5, send to Bob"   │              "answered"        restored: -5
 //     Bob                        │    "+5"                        restored: nothing, so he gets the send once more
 //
-// For one actor, a record of its history can stand in for the earlier moment. Then only its state goes back, and no send is repeated.
+// For a single actor, a record of its history can replace the earlier moment. Then only its state goes back, and no send is
+// repeated.
 //
-// - [compare-before-writing] All that a restore needs is read before its first change.
 // - [sends-in-flight-arrive] A send between two restored actors is delivered again if the moment has it in the outbox of its
-//   sender, and not in the table of its target. That happens last. A second restore first takes it back, so it never counts twice.
-// - [swaps-go-together] Actors that hold each other's unique values are written only if all of them fit, once they ignore each other.
+//   sender, but not among the calls that its target has executed. These sends come after all writes. A second restore first takes
+//   their effects back, so none counts twice.
+// - [swaps-go-together] Actors that hold each other's unique values are written only if none of them has a conflict with an actor
+//   outside their group.
 
 import { inspect } from 'node:util'
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
@@ -62,19 +64,19 @@ import type { PastActor } from './backed-up-actors.ts'
 import { type Found, type Named, namesIn, PastActors } from './past-actors.ts'
 import { type Past, PastSources, wholeMomentIn } from './past-sources.ts'
 
-/** Actors are read in batches with about so many bytes of records. Their sizes are not known before, so the first is small. */
+/** A batch of actors has about `bytes` of records. The sizes of the actors are not known before, so the first batch is small. */
 const BATCH = { first: 16, most: 4096, bytes: 16 * 1024 * 1024 }
-/** A plan up to this size stays in memory. A larger one is made a second time, while it is carried out. */
+/** A plan up to this size stays in memory. For a larger plan, the moments are compared a second time during the writes. */
 const PLAN_BYTES = 32 * 1024 * 1024
-/** About what a step takes besides its state. */
+/** The memory of a `Step` without its state, roughly. */
 const STEP_BYTES = 300
 /** Enough admin calls to fill the blocks of their journals. */
 const AT_ONCE = 128
-/** After so many admin calls in a row without an answer, the others would only wait for their time-outs, too. */
+/** After this many unanswered admin calls in a row, the restore gives up: the rest would only wait for their time-outs too. */
 const MOST_UNANSWERED = 2 * AT_ONCE
-/** Each admin call of a swap names all actors of it. */
+/** The most actors in one swap. Limited, because each admin call of a swap names all of them. */
 const MOST_PARTNERS = 1000
-const NAMES_TOLD = 100
+const NAMES_REPORTED = 100
 const EXAMPLES = { actors: 3, fields: 3, length: 70 }
 
 const OPTIONS: Record<keyof RestoreActorsOptions, true> = {
@@ -97,7 +99,7 @@ export interface RestoringParts extends PastParts {
   readonly directory: Directory
   readonly remove: (target: Target, keepName: boolean) => Promise<void>
   readonly openArchive: (at?: number) => Promise<ArchiveReader | undefined>
-  /** `Archiver.key` */
+  /** The default key for backups and sources: `Archiver.key`. */
   readonly archiveKey: () => Cipher | undefined
 }
 
@@ -188,7 +190,7 @@ class Tally<Item = string> {
   count = 0
   readonly first: Item[] = []
   add(item: Item): void {
-    if (this.count++ < NAMES_TOLD) this.first.push(item)
+    if (this.count++ < NAMES_REPORTED) this.first.push(item)
   }
 }
 
@@ -216,8 +218,8 @@ class Restore {
   readonly #examples = new Map<string, readonly RestoredField[]>()
   readonly #sends: (SendEntry & SendBetween)[] = []
   readonly #failed = new Set<string>()
-  /** The writes that have found a unique value taken. */
-  #taken = new Map<Write, TakenError>()
+  /** The writes that were refused because another actor holds one of their unique values. */
+  #conflicts = new Map<Write, TakenError>()
   #unanswered = 0
   /** The newest version of the class at any host. */
   readonly #version: number
@@ -230,7 +232,8 @@ class Restore {
   async run(): Promise<RestoredActors> {
     const { type, options, past, present } = this.#init
     const [at, undoAt] = [past.moment.at, present.moment.at]
-    const plan = await this.#survey() // [compare-before-writing]
+    // Read all that the restore needs before its first change, so that a missing log changes nothing.
+    const plan = await this.#compareAll()
     if (!options.dryRun)
       await this.#carryOut(plan).catch((cause: unknown) => {
         throw new MeshUnavailableError(
@@ -238,7 +241,7 @@ class Restore {
           { executed: 'unknown', cause },
         )
       })
-    // Whoever names one actor waits for an error, and does not search a report.
+    // The restore of a single actor throws its failure, because such a caller would not search the report for it.
     const [failure] = this.#tallies.failed.first
     if (failure !== undefined && options.name !== undefined && !options.dryRun)
       throw new MeshError(failure.code, `restoring ${type}/${failure.name} has failed: ${failure.why}`)
@@ -248,8 +251,8 @@ class Restore {
 
   // Comparing
 
-  /** Resolves with the writes, unless they are too many to keep. */
-  async #survey(): Promise<readonly Write[] | undefined> {
+  /** Compares all actors. Resolves with the writes, or with undefined if they exceed `PLAN_BYTES`. */
+  async #compareAll(): Promise<readonly Write[] | undefined> {
     const { dryRun } = this.#init.options
     const plan: Write[] = []
     let bytes = 0
@@ -299,7 +302,7 @@ class Restore {
     return { steps, past, present }
   }
 
-  /** Undefined if the name has an actor at neither moment. A present state that cannot be read differs from any other. */
+  /** Undefined if the name has an actor at neither moment. A present state that cannot be read counts as changed. */
   async #compare(name: string, then: Found, now: Found): Promise<Step | undefined> {
     if (then instanceof Error)
       throw new BadInputError(`its state of that time cannot be read: ${then.message}`)
@@ -310,7 +313,8 @@ class Restore {
     const wanted = await this.#inPresentShape(then)
     const isSameLife = exists(now) && now.entry.incarnation === then.entry.incarnation
     const { past, present } = this.#init
-    const alarms = isSameLife || now instanceof Error ? [] : plansOf(then, past.moment.at, present.moment.at)
+    const alarms =
+      isSameLife || now instanceof Error ? [] : scheduledWorkOf(then, past.moment.at, present.moment.at)
     const sent = { ...toSend(then), alarms, record: this.#init.options.record }
     if (now instanceof Error) return { kind: 'changed', name, sent }
     if (!exists(now)) return { kind: 'broughtBack', name, sent }
@@ -324,7 +328,7 @@ class Restore {
     return { kind: 'changed', name, sent }
   }
 
-  /** What the owner will make of the state, as far as this peer can tell. Throws BadInputError if it will refuse it. */
+  /** The old state as the owner will migrate it, as far as this peer can tell. Throws BadInputError if it will be refused. */
   async #inPresentShape(then: PastActor): Promise<Stored> {
     const { parts, type } = this.#init
     if (then.version > this.#version)
@@ -341,7 +345,7 @@ class Restore {
     return 'sent' in step || (step.kind === 'createdSince' && this.#init.options.deleteCreated === true)
   }
 
-  /** [sends-in-flight-arrive] */
+  /** Collects the sends that were under way at the earlier moment, and must be repeated [sends-in-flight-arrive]. */
   async #findSends(batch: Batch): Promise<void> {
     const { options, past, present } = this.#init
     const [earlier, later] = [this.#pendingIn(batch.past), this.#pendingIn(batch.present)]
@@ -368,7 +372,7 @@ class Restore {
       if (!comesAnyway.has(idOf(send))) this.#sends.push(named(send))
   }
 
-  /** The sends of those actors to others of the range. An actor that is not created yet holds its sends back. */
+  /** The waiting sends of `actors` to other actors of the range. An actor whose creation is provisional holds its sends back. */
   #pendingIn(actors: Batch['past']): readonly Pending[] {
     const { from, to } = this.#init.span
     return [...actors.values()].flatMap((sender) =>
@@ -381,7 +385,7 @@ class Restore {
     )
   }
 
-  /** An actor that has kept its present state has got them already. */
+  /** Leaves out the targets whose restore has failed: their present states have the effects of those sends already. */
   #sendsToRepeat() {
     return this.#sends.filter(({ to }) => !this.#failed.has(to))
   }
@@ -393,16 +397,16 @@ class Restore {
     else
       for await (const { steps } of this.#batches())
         await this.#writeAll(steps.filter((step) => this.#isWrite(step)))
-    // The holder of a value may have given it up by now.
-    for (let before = Infinity; this.#taken.size > 0 && this.#taken.size < before; ) {
-      const again = [...this.#taken.keys()]
+    // Repeat the refused writes while that helps: restoring the holder of a unique value may have freed the value.
+    for (let before = Infinity; this.#conflicts.size > 0 && this.#conflicts.size < before; ) {
+      const again = [...this.#conflicts.keys()]
       before = again.length
-      this.#taken = new Map()
+      this.#conflicts = new Map()
       await this.#writeAll(again)
     }
     await this.#swap()
-    for (const [{ name }, error] of this.#taken) this.#count({ kind: 'failed', name, error })
-    this.#advance('written', this.#taken.size)
+    for (const [{ name }, error] of this.#conflicts) this.#count({ kind: 'failed', name, error })
+    this.#advance('written', this.#conflicts.size)
     await inParallel(
       [...Map.groupBy(this.#sendsToRepeat(), ({ from }) => from).values()],
       AT_ONCE,
@@ -418,8 +422,8 @@ class Restore {
       parts.checkOpen()
       await parts.mesh.background.spend('backup', 1, 'sent' in write ? write.sent.state.length : 0)
       const error = await this.#adminCall(write, { partners })
-      if (error instanceof TakenError) return void this.#taken.set(write, error)
-      this.#taken.delete(write)
+      if (error instanceof TakenError) return void this.#conflicts.set(write, error)
+      this.#conflicts.delete(write)
       this.#count(error === undefined ? write : { kind: 'failed', name: write.name, error })
       this.#advance('written', 1)
       this.#unanswered = error instanceof MeshError && UNANSWERED.has(error.code) ? this.#unanswered + 1 : 0
@@ -427,7 +431,7 @@ class Restore {
     })
   }
 
-  /** Resolves with its error, if it has one. */
+  /** Resolves with the call's error, or with undefined if the call has succeeded. */
   async #adminCall(write: Write, how: Pick<SentState, 'partners' | 'isTrial'>): Promise<unknown> {
     const { client, remove } = this.#init.parts
     const target = this.#target(write.name)
@@ -440,9 +444,12 @@ class Restore {
     }
   }
 
-  /** [swaps-go-together]. An actor that does not fit keeps its values, which may stop others in turn. */
+  /**
+   * Tries the refused writes as a group [swaps-go-together]. An actor that still conflicts keeps its present values, which may
+   * block others. So the trial is repeated without that actor.
+   */
   async #swap(): Promise<void> {
-    for (let group = [...this.#taken.keys()]; group.length > 1 && group.length <= MOST_PARTNERS; ) {
+    for (let group = [...this.#conflicts.keys()]; group.length > 1 && group.length <= MOST_PARTNERS; ) {
       const partners = group.map(({ name }) => name)
       const errors = await inParallel(group, AT_ONCE, (write) =>
         this.#adminCall(write, { partners, isTrial: true }),
@@ -514,22 +521,24 @@ const callerOf = ({ entry }: PastActor) => actorCaller(entry.key, entry.incarnat
 
 const between = ({ from, to, method }: SendBetween): SendBetween => ({ from, to, method })
 
-/** Whether the target has yet to get the send, and would take it. */
+/** Whether `target` has not executed the send yet, and is the incarnation for which the send is meant. */
 function isAwaited({ sender, n, incarnation }: Pending, target: Found): boolean {
   if (target instanceof Error) return false
   if (incarnation !== 0 && !(exists(target) && target.entry.incarnation === incarnation)) return false
   return (target?.calls.lookup({ caller: callerOf(sender), n, path: '' }).kind ?? 'new') === 'new'
 }
 
-/** The changes that give another incarnation the alarms and workflows that this one had `at` a time before `now`. */
-function plansOf({ taskQueue }: PastActor, at: number, now: number): readonly TaskQueueChange[] {
+/** The changes that give a new incarnation the alarms and workflows which the old one had at the time `at`. */
+function scheduledWorkOf({ taskQueue }: PastActor, at: number, now: number): readonly TaskQueueChange[] {
   const changes = [...taskQueue.alarms()].map((alarm) => setTo(alarm, alarm.plannedAt ?? alarm.at))
-  taskQueue.sections.readAll([WORKFLOW_SECTION]) // Throws for another section, which would be lost here.
-  // The numbers of steps belong to the old incarnation. A failed workflow fails again, and so gets a new dead letter.
+  // Throws if the actor has any other section, which this function would silently drop.
+  taskQueue.sections.readAll([WORKFLOW_SECTION])
+  // Steps lose their numbers, which belong to the old incarnation. A failed workflow fails again, and gets a new dead letter.
   for (const { head, steps } of workflowsIn(taskQueue).all()) {
     const open = [...steps.values()].filter(({ end }) => end === undefined)
     const hasSlept = open.length > 0 && open.every(({ kind, dueAt = 0 }) => kind === 'sleep' && dueAt > now)
-    // [step-calls-outlast-restore]
+    // `restored` tells an open step whether its calls may have run before, and whether their keys still show that
+    // [step-calls-outlast-restore].
     const restored =
       hasSlept || head.restored === 'long ago' ? head.restored : now - at < KEY_MS ? 'lately' : 'long ago'
     const unnumbered = Array.from(steps.values(), (step) => ({ ...step, n: 0 }))

@@ -17,20 +17,20 @@ import { lengthOf, type Moment } from '../archive/moment.ts'
 import type { Blocks } from '../archive/terms.ts'
 import { countActors } from './backup-filter.ts'
 
-/** Downloads, the threads that decompress, and the disk all have work then. Each holds some megabytes. */
+/** Enough to keep the downloads, the threads that decompress, and the disk busy. Each import holds some megabytes. */
 const IMPORTS_AT_ONCE = 4
 
 export interface Restored {
   readonly self: PeerId
-  /** Its registry is used up. */
+  /** The founding changes `moment.registry` in place, so the moment cannot be used again. */
   readonly moment: Moment
   blocksOf(journal: JournalEntry): Blocks
-  /** See RegistryState. */
+  /** The timeline that the new mesh may follow: `RegistryState.succeeds`. */
   readonly succeeds?: string | undefined
-  /** See Restoration. */
+  /** Whether the former mesh has stopped in order, so that `moment` has all its changes. */
   readonly isComplete?: boolean | undefined
   readonly randomId: string
-  /** The store has all journals, but is in no mesh yet. If this rejects, it gives them up again. */
+  /** Called when the store has all journals, but is in no mesh yet. If it rejects, the journals are dropped again. */
   readonly beforeFounding?: (() => Promise<void>) | undefined
 }
 
@@ -39,7 +39,7 @@ export async function foundRestoredMesh(
   { self, moment, blocksOf, succeeds, isComplete, randomId, beforeFounding }: Restored,
 ): Promise<RestoreOutcome> {
   const { at, registry: table, lacks } = moment
-  // The owners have counted the actors of cold segments already.
+  // Counts the actors in the blocks that pass. Not for a cold segment, whose actors its owners have counted already.
   async function* counted(journal: JournalEntry): Blocks {
     let blockNumber = 0
     for await (const blocks of blocksOf(journal)) {

@@ -74,7 +74,7 @@ interface LiveLines extends Lines {
   readonly ordinals: readonly number[]
 }
 
-/** A busy mesh may change its journals all the time, and the reader needs an answer in the end. */
+/** How often a read is repeated because the journals have changed under it. A busy mesh may never stop changing them. */
 const MOST_READS = 3
 
 export class HistoryReader {
@@ -124,15 +124,15 @@ export class HistoryReader {
   }
 
   /**
-   * The newest state that can be read, only for people to look at. If the writer of a journal does not answer, this
-   * peer's replica may have uncommitted changes. `doubts` says so.
+   * The newest state that can be read, only for people to look at. If the writer of a journal does not answer, this peer's
+   * replica is read, which may have uncommitted changes. `doubts` then has the reason.
    */
   async newestState(
     entry: ActorEntry,
     makeRef: MakeRef,
   ): Promise<RecordedState & { readonly doubts: readonly string[] }> {
     const behind = await this.#catchUp()
-    // If a segment cannot be read, a search of the others may still find an older state. It also reports why.
+    // If a segment cannot be read, `#readLive` may still find an older state in the other segments, and reports why.
     const lookedUp = await this.#lookUp(entry, makeRef).catch(() => undefined)
     if (lookedUp !== undefined) return { ...lookedUp, doubts: [...behind, ...lookedUp.doubts] }
     const { found, unreadable } = await this.#readLive(entry, NO_BOUND, 1, true)
@@ -149,8 +149,8 @@ export class HistoryReader {
   }
 
   /**
-   * Finds the newest state by the inventories, as a new owner would. Undefined if the name has another incarnation, or
-   * none.
+   * Finds the newest state by the inventories, as a new owner would. Undefined if the newest record is not of
+   * `entry.incarnation`.
    */
   async #lookUp(
     entry: ActorEntry,
@@ -166,7 +166,7 @@ export class HistoryReader {
       length: await this.#looseLengthOf(mesh.registry!.journals.get(segment.journal)!, doubts),
     }))
     const newest = await newestOf(reader, actor, [...(await Promise.all(open)), ...shard.segments], shard)
-    // A journal that has ended meanwhile may be inventoried at another length.
+    // If the shard's segments have changed meanwhile, a journal has ended, and may be inventoried at another length.
     const isCurrent = mesh.registry!.shards.of(actor)?.segments === shard.segments
     if (newest?.incarnation !== incarnation || !isCurrent) return undefined
     const blocks = await reader.read(linksOf(newest))
@@ -197,14 +197,14 @@ export class HistoryReader {
     }
   }
 
-  /** By record of a page: whether its chain is still there. A delta can outlast the journal with its snapshot. */
+  /** For each record number of `page`: whether its state can be rebuilt. A delta can outlast the journal with its snapshot. */
   async #restorable(
     entry: ActorEntry,
     page: readonly Found[],
     search: HistorySearch,
   ): Promise<ReadonlyMap<number, boolean>> {
     const known = new Map<number, boolean>()
-    // What is out of reach for the moment is not gone.
+    // A record whose journals are only out of reach counts as restorable.
     const isKept = (line: Found): Promise<boolean> =>
       this.#chainUpTo(entry, line, search).then(Boolean, () => true)
     for (const line of page.toReversed()) {
@@ -214,7 +214,7 @@ export class HistoryReader {
     return known
   }
 
-  /** The blocks with the state as of a record, oldest first. Undefined if some are gone. Throws if that is not known. */
+  /** The blocks with the state as of a record, oldest first. Undefined if some are gone. Throws if a source cannot be asked. */
   async #chainUpTo(
     { key: actor, incarnation }: ActorEntry,
     line: Found,
@@ -237,7 +237,7 @@ export class HistoryReader {
     return links.reverse().flatMap(({ blocks }) => blocks)
   }
 
-  /** `known`: the copy in which the record was found, whose length need not be asked for again. */
+  /** `known`: the copy in which the record was found. Using it saves asking the writer for the journal's length again. */
   async #linkIn(
     ordinal: number,
     record: RecordId,
@@ -252,11 +252,11 @@ export class HistoryReader {
       return await linkUpTo(known ?? this.#copyOf(journal, await this.#lengthOf(journal)), record)
     } catch (error) {
       if (live() !== undefined) throw error
-      return search.linkIn(ordinal, record) // It was retired meanwhile.
+      return search.linkIn(ordinal, record) // The journal was retired during the read.
     }
   }
 
-  /** This copy of the registry may lack a new journal. Resolves with the reason if the head cannot confirm that it is complete. */
+  /** This peer's registry may lack a new journal. Resolves with a warning if the head cannot confirm that it is up to date. */
   async #catchUp(): Promise<readonly string[]> {
     try {
       await this.#init.mesh.catchUp(CATCH_UP_MS)
@@ -270,7 +270,7 @@ export class HistoryReader {
     return timeOf(this.#init.mesh.registry!.clockSteps, stamp)
   }
 
-  /** The records in all sources. */
+  /** Up to `limit` records below the number `before`, from live, retained and archived journals. */
   async #read(
     entry: ActorEntry,
     before: number,
@@ -280,7 +280,7 @@ export class HistoryReader {
       const { found, unreadable, ordinals } = await this.#readLive(entry, before, limit)
       const others = this.#journalsOf(entry).others
       const search = this.#search(entry)
-      // The newest record is always live. One with a higher number was lost with its host.
+      // The newest record is always in a live journal. A record with a higher number elsewhere was lost with its host.
       const below = before === NO_BOUND && found.length > 0 ? found[0]!.sequence + 1 : before
       const past = await search.complete(found, ordinals, requestOf(entry, below, limit))
       const wasRetired = others.some(({ key }) => !this.#init.mesh.registry!.journals.has(key))
@@ -289,7 +289,7 @@ export class HistoryReader {
     }
   }
 
-  /** The cold segments of other shards come with this peer's retained journals, because both are of any age. */
+  /** The cold segments of other shards are searched together with this peer's retained journals, because both are of any age. */
   #search(entry: ActorEntry): HistorySearch {
     const [here, ...further] = this.#init.copies.retired()
     const others = this.#journalsOf(entry).others
@@ -303,13 +303,13 @@ export class HistoryReader {
     return new HistorySearch([nearest, ...further])
   }
 
-  /** `isLoose`: if a writer does not answer, reads all that this peer has of its journal. */
+  /** `isLoose`: if a journal's writer does not answer, reads this peer's whole replica, with blocks that may be uncommitted. */
   async #readLive(entry: ActorEntry, before: number, limit: number, isLoose = false): Promise<LiveLines> {
     for (let tries = 1; ; tries++) {
       const journals = this.#journalsOf(entry).own
       const lines = await this.#readIn(journals, requestOf(entry, before, limit), isLoose)
       if ((lines.found.length > 0 && lines.unreadable.length === 0) || tries === MOST_READS) return lines
-      // A move, a roll or a recovery takes the records to other journals while they are read.
+      // Read again if the journals have changed: a move, a roll or a recovery may have taken the records elsewhere.
       const now = this.#journalsOf(entry).own
       const isSame = ({ key, status }: JournalEntry, n: number): boolean =>
         key === journals[n]!.key && status.kind === journals[n]!.status.kind
@@ -317,7 +317,7 @@ export class HistoryReader {
     }
   }
 
-  /** The live journals that may have records of the actor. `others` are cold segments which its shard does not need. */
+  /** The live journals that may have records of the actor. `others` are the cold segments that its shard does not need. */
   #journalsOf({ key, options }: ActorEntry): Readonly<Record<'own' | 'others', readonly JournalEntry[]>> {
     const wanted = classKey(options.class)
     const { registry } = this.#init.mesh
@@ -348,7 +348,7 @@ export class HistoryReader {
         } catch (error) {
           const { cause } = Object(error)
           if (cause instanceof SilentPeer && !cause.isConnected) await this.#recovered(journal)
-          unreadable.push(isError(error) ? error.message : String(error))
+          unreadable.push(messageOf(error))
           return []
         }
       }),
@@ -360,7 +360,7 @@ export class HistoryReader {
     return this.#init.copies.live({ journal, ordinal, length })
   }
 
-  /** Resolves when the journal is no longer open, so that it can be read again, or when that takes too long. */
+  /** Waits until the journal is recovered, so that it can be read without its writer, but for `RECOVERY.ms` at most. */
   async #recovered({ key }: JournalEntry): Promise<void> {
     const { mesh, clock } = this.#init
     const until = clock.now() + RECOVERY.ms
@@ -368,7 +368,7 @@ export class HistoryReader {
       await sleep(clock, RECOVERY.pollMs)
   }
 
-  /** If the writer does not answer, it is the length of this peer's replica, and `doubts` gets the reason. */
+  /** Like `#lengthOf`. If the writer does not answer, it is the length of this peer's replica, and `doubts` gets the reason. */
   #looseLengthOf(journal: JournalEntry, doubts: string[]): Promise<number> {
     return this.#lengthOf(journal).catch((error: unknown) => {
       doubts.push(textOf(error))
@@ -376,7 +376,7 @@ export class HistoryReader {
     })
   }
 
-  /** [read-only-committed] */
+  /** The committed length. Only its writer knows that of an open journal [read-only-committed]. */
   async #lengthOf({ key, boot, status }: JournalEntry): Promise<number> {
     if (status.kind !== 'open') return status.length
     const { mesh, reader, acknowledged } = this.#init
@@ -385,13 +385,17 @@ export class HistoryReader {
     try {
       return await reader.ask(writer, LENGTH, key)
     } catch (error) {
-      const why = isError(error) ? error.message : String(error)
-      throw new Error(`journal ${key.slice(0, 8)} is open at ${knownNames(mesh)(writer)}, which ${why}`, {
-        cause: error,
-      })
+      throw new Error(
+        `journal ${key.slice(0, 8)} is open at ${knownNames(mesh)(writer)}, which ${messageOf(error)}`,
+        {
+          cause: error,
+        },
+      )
     }
   }
 }
+
+const messageOf = (error: unknown): string => (isError(error) ? error.message : String(error))
 
 const requestOf = (
   { key: actor, incarnation }: ActorEntry,
@@ -411,7 +415,7 @@ function wholeNumber(name: string, value: number, most: number): number {
   )
 }
 
-/** The record, after the changes that it contains and that have no record of their own. */
+/** The history's entries for one record, newest first: the record itself, and the changes that were folded into it. */
 function recordsOf(line: HistoryLine, restorable: boolean): readonly HistoryRecord[] {
   const { sequence, epoch, kind, at, bytes, folded } = line
   const common = { epoch, at: at === 0 ? undefined : at }
@@ -438,7 +442,7 @@ function recordsOf(line: HistoryLine, restorable: boolean): readonly HistoryReco
   return [own, ...others.toReversed()]
 }
 
-/** Decodes `#<kind> <detail>`, which cannot be the name of a method. */
+/** `label` is the name of a method, or `#<kind> <detail>` for a change that no call has made. */
 function originOf(
   label: string,
   caller: CallerId | null,
@@ -451,7 +455,7 @@ function originOf(
   return { kind, method: method === '' ? undefined : method, caller: by }
 }
 
-/** Numbers without a record: they were removed, or are part of a snapshot that does not list them. */
+/** The ranges of numbers that `records` skips: those records were removed, or are part of a snapshot that does not list them. */
 function missingIn(
   records: readonly HistoryRecord[],
   before: number | undefined,

@@ -19,7 +19,7 @@ export interface HistoryRequest {
   readonly incarnation: number
   /** Only records with lower numbers. */
   readonly before: number
-  /** At most this many, the newest of them. */
+  /** At most this many records, the newest ones. */
   readonly limit: number
 }
 
@@ -35,7 +35,7 @@ export interface HistoryLine {
   readonly at: number
   /** Size of its body. */
   readonly bytes: number
-  /** The method that made it; empty if there was no call. */
+  /** The method that made the record. Empty if there was no call. */
   readonly method: string
   /** Null if there was no call, or if the caller cannot be read here. */
   readonly caller: CallerId | null
@@ -46,7 +46,7 @@ export interface HistoryLine {
 
 /** What one journal has of the state as of a record. */
 export interface RecordLink {
-  /** In their order, from a snapshot on, or from the delta that names `base`. */
+  /** The blocks in their order, from a snapshot on, or from the delta that names `base`. */
   readonly blocks: readonly Uint8Array[]
   readonly base: Base | undefined
 }
@@ -62,7 +62,7 @@ export async function historyOf(copy: JournalCopy, request: HistoryRequest): Pro
       const key = `${entry.epoch} ${entry.sequence}`
       const { seen, bytes } = parts.get(key) ?? { seen: 0, bytes: 0 }
       const now = { seen: seen + 1, bytes: bytes + entry.length }
-      // A record does not count if its last parts are beyond the length.
+      // Skip a record whose last parts are beyond the copy's length, because it is not committed.
       if (entry.part !== entry.parts - now.seen) continue
       parts.set(key, now)
       if (entry.part === 0 && lines.push(lineOf(entry, now.bytes, block)) >= request.limit) return lines
@@ -85,7 +85,7 @@ export async function linkUpTo(copy: JournalCopy, record: RecordId): Promise<Rec
   return undefined
 }
 
-/** The blocks with the actor's records below `before`, each with these. */
+/** The blocks that have records of the actor below `before`, each with the entries of those records. */
 async function* newestFirst(
   copy: JournalCopy,
   { actor, incarnation, before }: Omit<HistoryRequest, 'limit'>,
@@ -117,7 +117,7 @@ function lineOf(entry: BlockEntry, bytes: number, block: Uint8Array): HistoryLin
   return { ...common, method: own?.[1] ?? '', caller: own?.[2] ?? null, folded }
 }
 
-/** The caller of a delta is in its body. If the record has several parts, they are not put together just for that. */
+/** The caller of a delta is in its body. Null for a record of several parts, which are not joined just to find the caller. */
 function callerOf(entry: BlockEntry, block: Uint8Array): CallerId | null {
   if (entry.parts > 1) return null
   try {

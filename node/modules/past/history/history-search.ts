@@ -40,7 +40,10 @@ const ANYWHERE: Gap = [0, Number.POSITIVE_INFINITY]
 export const linesIn = async (copy: JournalCopy, request: HistoryRequest): Promise<readonly Found[]> =>
   (await historyOf(copy, request)).map((line) => ({ ...line, copy }))
 
-/** The newest lines. After an accepted loss, a later epoch uses the numbers of the lost records again, and those do not count. */
+/**
+ * The newest `limit` lines. After an accepted loss, a later epoch uses the numbers of the lost records again, and its records
+ * win.
+ */
 export function pageOf(lines: readonly Found[], limit: number): readonly Found[] {
   const page: Found[] = []
   for (const line of lines.toSorted((a, b) => a.sequence - b.sequence || b.epoch - a.epoch)) {
@@ -64,21 +67,21 @@ function gapsIn(page: readonly Found[], { before, limit }: HistoryRequest): read
 
 export class HistorySearch {
   readonly #sources: readonly CopySource[]
-  /** The sources that have not answered, with the reasons. They are not asked again. */
-  readonly #away = new Map<string, unknown>()
+  /** The sources that have not answered, with their errors. They are not asked again. */
+  readonly #unreachable = new Map<string, unknown>()
 
   constructor(sources: readonly CopySource[]) {
     this.#sources = sources
   }
 
-  /** Completes a page. `skipped`: the ordinals of the journals that it was read from. */
+  /** Fills the gaps in the page `begun`. `skipped`: the ordinals of the journals that were read for it already. */
   async complete(
     begun: readonly Found[],
     skipped: readonly number[],
     request: HistoryRequest,
   ): Promise<Lines> {
     let found = begun
-    /** By ordinal. A copy may lack its end, so a longer one is read, too. */
+    /** The longest copy that was read of each journal, by ordinal. A copy may lack its end, so a longer copy is read too. */
     const lengths = new Map(skipped.map((ordinal) => [ordinal, Number.POSITIVE_INFINITY]))
     const failures: (readonly [JournalCopy, string])[] = []
     const unreadable: string[] = []
@@ -110,7 +113,7 @@ export class HistorySearch {
     return { found, unreadable: isComplete() ? [] : [...new Set([...unreadable, ...reasons])] }
   }
 
-  /** The link of a record in the journal with that ordinal. Undefined if it is gone. Throws if that is not known. */
+  /** The link of `record` in the journal with that ordinal. Undefined if no source has it. Throws if a source cannot be asked. */
   async linkIn(ordinal: number, record: RecordId): Promise<RecordLink | undefined> {
     const reasons: string[] = []
     for (const source of this.#sources) {
@@ -129,11 +132,12 @@ export class HistorySearch {
   }
 
   async #from<Result>({ source }: JournalCopy, read: () => Promise<Result>): Promise<Result> {
-    if (this.#away.has(source)) throw this.#away.get(source)
+    if (this.#unreachable.has(source)) throw this.#unreachable.get(source)
     try {
       return await read()
     } catch (error) {
-      if (!(error instanceof BadObject || error instanceof UnreadableBlock)) this.#away.set(source, error)
+      if (!(error instanceof BadObject || error instanceof UnreadableBlock))
+        this.#unreachable.set(source, error)
       throw error
     }
   }

@@ -13,26 +13,25 @@ import type { PastLogs, RetainedJournals } from './past-logs.ts'
 
 /** Names in one answer about a live journal. Each may have thousands of blocks. */
 const PAGE_NAMES = 500
-/** A bucket may take half a minute to give up. A person waits for a history. */
+/** A bucket may take half a minute to time out, which is too long for a person who waits for a history. */
 const ARCHIVE_MS = 5000
 
-/** The committed blocks of a journal, or the first of them. The methods are those of a {@link StoredLog}. */
+/** The committed blocks of a journal, perhaps without the last ones. The methods are those of a {@link StoredLog}. */
 export interface JournalCopy extends Pick<StoredLog, 'names' | 'read' | 'lengthAt'> {
-  /** The journal's ordinal. */
   readonly ordinal: number
   readonly length: number
-  /** Copies with the same source are away together. */
+  /** Where the copy is. If one copy cannot be reached, a search skips the others from the same source. */
   readonly source: string
 }
 
 export interface Copies {
-  /** In no order. A journal may have several. */
+  /** In no order. A journal may have several copies. */
   readonly copies: readonly JournalCopy[]
-  /** Why there may be more. */
+  /** A sentence for each place that could not be asked, and may have further copies. */
   readonly unreadable: readonly string[]
 }
 
-/** Is asked once, when it is first needed. Never rejects. */
+/** Lists its copies at the first call, and remembers them. Never rejects. */
 export type CopySource = () => Promise<Copies>
 
 /** May reject with StoreUnavailable. */

@@ -17,14 +17,17 @@ import type { Clock } from '../../../ports/ports.ts'
 import { pollUntil } from '../../../ports/timing.ts'
 
 const ANSWER_TIMEOUT_MS = 3000
-/** A list of the retained journals waits so long for the newest registry, and then for those that were just retired. */
+/**
+ * A list of the retained journals waits this long for the newest registry, and `RETAINING_MS` for journals that were just
+ * retired.
+ */
 const CATCH_UP_MS = 500
 const RETAINING_MS = 2000
-/** Other frames can pass between answers of this size. */
+/** Small enough that an answer does not hold up the other frames on its link. */
 const ANSWER_BYTES = 1024 * 1024
-/** A descriptor has some 200 bytes. */
+/** The entry of one log has some 200 bytes. */
 const ANSWER_LOGS = 2000
-/** A lineage has so much of a key (mesh/lineage.ts). */
+/** A lineage stores only this many characters of a log's key (mesh/lineage.ts). */
 const MARK_LENGTH = 12
 
 interface Scan {
@@ -37,7 +40,7 @@ const SCAN = requestType(
   object<Scan>({ log: text(Number.POSITIVE_INFINITY, MARK_LENGTH), from: count, to: count }),
   list(bytes),
 )
-/** The retained journals whose ordinal is below that one, the newest first. With a key, only that journal. */
+/** Asks for the retained journals with ordinals under `below`, the newest first. With a `key`, only for that journal. */
 const RETAINED = requestType(
   'retainedJournals',
   object<{ below: number; key: LogKey | null }>({ below: count, key: nullable(text()) }),
@@ -67,7 +70,7 @@ export class PastLogs {
   readonly #mesh: MeshHandle
   readonly #store: LogStore
   readonly #clock: Clock
-  /** It is asked first, because a scan usually goes on. */
+  /** The host that has answered the last `scan`. It is asked first, because the next scan usually continues the same log. */
   #lastSource: PeerId | undefined
 
   constructor(mesh: MeshHandle, store: LogStore, clock: Clock) {
@@ -76,7 +79,8 @@ export class PastLogs {
     this.#store = store
     mesh.answer(SCAN, (scan) => this.#scanHere(scan))
     mesh.answer(RETAINED, async ({ below, key }) => {
-      await mesh.catchUp(CATCH_UP_MS).catch(() => {}) // The asker may know of a retirement that this peer has yet to learn.
+      // The requester may know of a retirement that this peer has yet to learn of.
+      await mesh.catchUp(CATCH_UP_MS).catch(() => {})
       return (await this.#journalsHere(key)).filter(({ ordinal }) => ordinal < below).slice(0, ANSWER_LOGS)
     })
     mesh.answer(
@@ -87,9 +91,9 @@ export class PastLogs {
   }
 
   /**
-   * The first few of those blocks of any log, about a mebibyte at most. `log` is its key, or the first 12 characters of that.
-   * The caller must know that the blocks below `to` are committed. Resolves with none only if all hosts that are here have
-   * answered that they lack block `from`. Rejects with StoreUnavailable if one is silent.
+   * The first blocks in the range `from` to `to`, about a mebibyte at most. `log` is a key, or its first 12 characters. The
+   * caller must know that the blocks below `to` are committed. The result is empty only if all live hosts have answered that they
+   * lack block `from`. Rejects with StoreUnavailable if a host is silent.
    */
   async scan(log: string, from: number, to: number): Promise<readonly Uint8Array[]> {
     const own = await this.#scanHere({ log, from, to })
@@ -109,7 +113,7 @@ export class PastLogs {
     return []
   }
 
-  /** First the store, and then the retained logs [retain-before-drop]. A damaged copy counts as none. */
+  /** The store comes first: a log is retained before it is dropped [retain-before-drop]. A damaged copy counts as none. */
   async #scanHere({ log, from, to }: Scan): Promise<readonly Uint8Array[]> {
     const { logsOnDisk, retained } = this.#mesh
     const isIt = ({ key }: { readonly key: LogKey }): boolean => key.startsWith(log)
@@ -122,8 +126,8 @@ export class PastLogs {
   }
 
   /**
-   * A retained journal with at least that many blocks, here or at another host. Undefined only if all hosts that are here
-   * have answered that they have none. Rejects with StoreUnavailable if one is silent, and so may the methods of the log.
+   * A retained copy of `journal` with at least `length` blocks, here or at another host. Undefined only if all live hosts have
+   * answered that they have none. Rejects with StoreUnavailable if a host is silent, and so may the methods of the log.
    */
   async open(journal: LogKey, length: number): Promise<StoredLog | undefined> {
     const reasons: string[] = []
