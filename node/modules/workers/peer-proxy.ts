@@ -1,5 +1,5 @@
-// Stands for the peer in a worker: references, indexes, the key-value store and the task queue. Each use is a message to the thread
-// that started the worker, in the name of the run that makes it. That thread carries it out as if the method ran there.
+// Stands for the peer in a worker: references, indexes, the key-value store and the task queue. Each use is a message to the
+// thread that started the worker, in the name of the run that makes it. That thread carries it out as if the method ran there.
 
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef, Referent } from '../../../checkpoint/records/reference.ts'

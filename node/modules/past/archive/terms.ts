@@ -31,7 +31,7 @@ export interface Term {
 
 type Sources = Pick<PastParts, 'mesh' | 'reader' | 'pastLogs'>
 
-/** Committed blocks of any log that the mesh has or retains. Rejects with MESH_UNAVAILABLE if a peer that may have them is out of reach. */
+/** Committed blocks of a live or retained log. Rejects with MESH_UNAVAILABLE if a peer that may have them is out of reach. */
 export async function* blocksOf(
   { mesh, reader, pastLogs }: Sources,
   log: LogKey,

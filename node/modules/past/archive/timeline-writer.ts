@@ -1,7 +1,7 @@
 // Brings the timeline of a mesh up to a watermark, again and again. One round, after a roll and a quiet moment:
 //
 //     replays the registry from where the catalog ends    open B, close A at 912 blocks, retire A
-//     uploads what the catalog lacks                       A from block 880 on, with its inventory; B up to block 35; the commands
+//     uploads what the catalog lacks                       A from block 880, with its inventory; B up to 35; the commands
 //     writes a manifest                                    "any stamp up to the watermark can be restored"
 //
 // A round after an outage of hours is the same, only longer, and finds the retired logs among the retained logs. The first round
@@ -12,8 +12,8 @@
 //   An accepted loss ends it, too: the journal has become shorter than earlier moments need it.
 //   A journal that is only out of reach does not. Its entry says up to where it is whole [moment-names-lacks], until the rest
 //   is uploaded. Then the moments in between are whole, too.
-// - [position-follows-uploads] The catalog's position passes the retirement of a journal only when that is uploaded, or known to be
-//   gone. Otherwise the next archiver would never hear of it.
+// - [position-follows-uploads] The catalog's position passes the retirement of a journal only when the journal is uploaded,
+//   or known to be gone. Otherwise the next archiver would never hear of that journal.
 // - [timeline-follows-lineage] A mesh that lacks something which its timeline has comes from an old copy of its disks. It
 //   writes nothing, because that would mix two histories. A rescued mesh begins a new timeline, because its origin may still run.
 // - [damage-ends-timeline] A timeline whose marker is damaged, or which cannot grow without an object that is, is followed by a

@@ -74,7 +74,7 @@ export async function presentMoment(parts: PastParts, maySkip: boolean, type?: s
   )
 }
 
-/** The moment at that stamp, or shortly before it, from the logs that the peers use or retain. Rejects with MESH_UNAVAILABLE or MomentGone. */
+/** The moment at `stamp`, or shortly before, from live and retained logs. Rejects with MESH_UNAVAILABLE or MomentGone. */
 export async function momentOnDisks(parts: PastParts, stamp: number, maySkip: boolean): Promise<Moment> {
   return momentAt(pastOfMesh(parts, await watermarkBeyond(parts, stamp, maySkip)), stamp)
 }

@@ -247,14 +247,14 @@ test('a live journal answers as its stored copy does', async () => {
   for (const cents of [1, 2, 3]) await pay(cents)
   const stored = await archive()
   const { key: journal, ordinal } = mesh.journalsOf('a')[0]!
-  const { length, stamp } = stored.entry
+  const { length } = stored.entry
   const live = runtime().past.parts.journalCopies.live({ journal, ordinal, length })
-  const answersOf = async (copy: Pick<StoredLog, 'names' | 'lengthAt'>) => {
+  const answersOf = async (copy: Pick<StoredLog, 'names'>) => {
     const names: NameBlocks[] = []
     for await (const page of copy.names({ from: 'Account/1', to: 'Account/y' })) names.push(...page)
-    return { names, lengths: await Promise.all([0, stamp - 1, stamp].map((at) => copy.lengthAt(at))) }
+    return names
   }
   const answers = await mesh.await(answersOf(live))
   expect(answers).toEqual(await answersOf(stored))
-  expect([answers.names.length, answers.lengths]).toEqual([600, [0, length - 1, length]])
+  expect(answers).toHaveLength(600)
 })

@@ -3,7 +3,6 @@
 
 import { StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts'
 import type { NameBlocks, NameSpan, StoredLog } from '../../../../checkpoint/archive/stored-log.ts'
-import { stampOf } from '../../../../checkpoint/records/records.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { Extent } from '../../../kernel/storage/inventory/cold-segment-inventory.ts'
 import type { JournalReader } from '../../../kernel/storage/read/journal-reader.ts'
@@ -17,7 +16,7 @@ const PAGE_NAMES = 500
 const ARCHIVE_MS = 5000
 
 /** The committed blocks of a journal, perhaps without the last ones. The methods are those of a {@link StoredLog}. */
-export interface JournalCopy extends Pick<StoredLog, 'names' | 'read' | 'lengthAt'> {
+export interface JournalCopy extends Pick<StoredLog, 'names' | 'read'> {
   readonly ordinal: number
   readonly length: number
   /** Where the copy is. If one copy cannot be reached, a search skips the others from the same source. */
@@ -51,7 +50,7 @@ export class JournalCopies {
     this.#init = init
   }
 
-  /** A journal of the registry, up to a length that is committed [read-only-committed]. Its methods reject with SegmentUnreachable. */
+  /** A journal of the registry, up to a committed length [read-only-committed]. Its methods reject with SegmentUnreachable. */
   live(extent: Extent): JournalCopy {
     const { reader } = this.#init
     const { journal, ordinal, length } = extent
@@ -71,16 +70,6 @@ export class JournalCopies {
         }
       },
       read: (blockNumbers) => reader.blocksAt(journal, blockNumbers),
-      async lengthAt(stamp) {
-        let [low, high] = [0, length]
-        while (low < high) {
-          const middle = (low + high) >> 1
-          const [block] = await reader.blocksAt(journal, [middle])
-          if ((stampOf(block!) ?? 0) > stamp) high = middle
-          else low = middle + 1
-        }
-        return low
-      },
     }
   }
 
@@ -142,7 +131,6 @@ function copyOf(
         yield page.value
     },
     read: (blockNumbers) => inTime(log.read(blockNumbers)),
-    lengthAt: (stamp) => inTime(log.lengthAt(stamp)),
   }
 }
 
