@@ -9,7 +9,6 @@
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding, isKept, isTombstone } from '../../../checkpoint/records/records.ts'
 import { actorCaller, actorOfCaller } from '../../../mesh/ids.ts'
-import { must } from '../../../mesh/invariant.ts'
 import { calledBack, callerGone, notFound, recreated, wasStopped } from '../call/call-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply, refusal } from '../messages/frames.ts'
 import { CREATE, isReserved } from '../type/reserved.ts'
@@ -105,9 +104,9 @@ export async function answerQueued(parts: AbsentParts, delivered: () => Promise<
   for (let call = pending.first; call !== undefined; call = pending.first) {
     const answer = answerWithoutObject(call, log.now, parts)
     if (answer === undefined) break
-    const taken = must(pending.next(), 'the first queued call')
-    if (answer !== 'stand in') answers.set(taken, withAbsence(log, taken, answer))
-    else passToStandIn(parts, taken)
+    pending.next(call)
+    if (answer !== 'stand in') answers.set(call, withAbsence(log, call, answer))
+    else passToStandIn(parts, call)
   }
   // Another owner may have created or restarted the actor by now [durable-before-output].
   if (answers.size > 0) await log.confirmed()

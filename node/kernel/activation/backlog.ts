@@ -10,7 +10,6 @@ import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { OverloadedError } from '../../api/errors.ts'
-import { weightOfCall } from '../../limits/runtime-limits.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Patience } from '../call/window.ts'
 import { type Answer, type CallFrame, refusal } from '../messages/frames.ts'
@@ -64,7 +63,7 @@ export class Backlog {
     return bytes >= LARGE_PAYLOAD_BYTES && this.#bytes >= this.#mostBytes * (1 + RESERVE)
   }
 
-  /** Adds bytes that a call holds besides its arguments. Negative when the call ends. */
+  /** Adds bytes that a call holds besides its arguments. */
   grow(bytes: number): void {
     this.#bytes += bytes
   }
@@ -74,19 +73,19 @@ export class Backlog {
     return this.#callsByActor.keys()
   }
 
-  add({ actor, args }: CallFrame): void {
+  add(actor: ActorKey, bytes: number): void {
     this.#callsByActor.set(actor, (this.#callsByActor.get(actor) ?? 0) + 1)
     this.#calls++
-    this.#bytes += weightOfCall(args)
+    this.#bytes += bytes
   }
 
-  remove({ actor, args }: CallFrame): void {
+  remove(actor: ActorKey, bytes: number): void {
     const left = (this.#callsByActor.get(actor) ?? 0) - 1
     invariant(left >= 0, '[bounded-backlog]: a call leaves the backlog only once')
     if (left === 0) this.#callsByActor.delete(actor)
     else this.#callsByActor.set(actor, left)
     this.#calls--
-    this.#bytes -= weightOfCall(args)
+    this.#bytes -= bytes
   }
 
   /**

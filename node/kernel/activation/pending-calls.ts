@@ -17,6 +17,7 @@ import type { AlarmEntry } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import { MailboxFullError } from '../../api/errors.ts'
+import { weightOfCall } from '../../limits/runtime-limits.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
 import { callerGone } from '../call/call-errors.ts'
@@ -71,6 +72,8 @@ export interface PendingCall {
   runsSince: number | undefined
   /** The milliseconds that the method ran before it returned or awaited, plus the time of the guards. */
   costMs: number
+  /** What the call has added to the backlog. A conversion may give `frame` arguments of another size. */
+  readonly weight: number
   /** The bytes that the call counts in the `Backlog` besides its arguments. */
   heldBytes: number
   /** The log has the call's record, which may not be durable yet. */
@@ -336,12 +339,13 @@ export class PendingCalls {
       isQueued: false,
       runsSince: undefined,
       costMs: 0,
+      weight: weightOfCall(frame.args),
       heldBytes: 0,
       isRecorded: false,
     }
     this.#byName ??= new Map()
     this.#byName.set(call.name, call)
-    this.#services.backlog.add(frame)
+    this.#services.backlog.add(frame.actor, call.weight)
     if (frame.key !== undefined) {
       this.#setWithKey(frame.key, [...this.withKey(frame.key), call])
       this.#extend(call, frame.leftMs)
@@ -573,8 +577,7 @@ export class PendingCalls {
     if (!this.has(call)) return false
     if (this.size === 1) this.#byName = undefined
     else this.#byName?.delete(call.name)
-    this.#services.backlog.remove(call.frame)
-    this.#services.backlog.grow(-call.heldBytes)
+    this.#services.backlog.remove(call.frame.actor, call.weight + call.heldBytes)
     const { key } = call.frame
     const isOther = (other: PendingCall): boolean => other !== call
     if (key !== undefined) this.#setWithKey(key, this.withKey(key).filter(isOther))
